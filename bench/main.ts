@@ -28,6 +28,7 @@ import { application } from './launch/application.ts';
 import { demo } from './launch/demo.ts';
 import { exec } from './launch/exec.ts';
 import { launch } from './launch/launch.ts';
+import { serviceChecks } from './launch/service-checks.ts';
 import { stack } from './launch/stack.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
 import { guestsRole } from './lib/cluster-guests.ts';
@@ -61,6 +62,7 @@ const benches: Readonly<Record<string, Bench>> = {
   demo,
   exec,
   class: classCreation,
+  'service-checks': serviceChecks,
   migration,
   transfer,
   'offline-transfer': offlineTransfer,

@@ -159,13 +159,14 @@ async function useGuests(): Promise<void> {
 
   // This one stays stopped, because a running program has its own arguments in the process list.
   await lab.create(105, { ostemplate: await busyboxApplication(lab, 'command', marker('image')) });
-  await lab.create(102, { password: marker('root') });
+  await lab.create(102, { password: marker('root'), check: `command:${marker('check')}` });
   const { text } = await admin.get<{ text: string }>(lab.path(102, '/document'));
   const raw = `${text}lxc.environment: A=${marker('raw')}\n`;
   await node.cli('pvesh', 'set', lab.path(102, '/document'), '--text', raw);
 
   // The password of a Windows guest is not stored as a hash.
   await admin.run('POST', `${node.path}/qemu`, { vmid: 200, ostype: 'win11', cipassword: marker('cloud') });
+  await admin.call('PUT', `${vm()}/config`, { check: `http:80/?key=${marker('vmCheck')}` });
   await node.cli('qm', 'set', '200', '--args', `-object secret,id=key,data=${marker('args')}`);
   await admin.run('POST', `${vm()}/snapshot`, { snapname: 'first' });
   await admin.run('POST', `${node.path}/vzdump`, { vmid: 200, storage: 'local' }, 300);

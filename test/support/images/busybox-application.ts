@@ -48,6 +48,7 @@ export async function busyboxApplication(
   name: string,
   script: string,
   files: Readonly<Record<string, string>> = {},
+  config: object = {},
 ): Promise<string> {
   const layout = join(lab.folder, name);
   await writeLayout(layout, [await layerIn(lab.folder), ...Object.entries(files).map(layerOf)], {
@@ -58,6 +59,7 @@ export async function busyboxApplication(
     WorkingDir: '/srv/new',
     StopSignal: 'SIGINT',
     Volumes: { '/data': {}, '/cache': {} },
+    ...config,
   });
   await run('tar', ['-cf', join(lab.node.dataDir, `storage/template/cache/${name}.tar`), '-C', layout, '.']);
   return `local:vztmpl/${name}.tar`;

@@ -3,12 +3,14 @@
  * create and update requests. Raw `lxc.<key>: <value>` lines are stored under the key `lxc`, separated by
  * newlines. Each option also declares its traits; see traits/declare.ts.
  */
+
 import { allowLaterMembers } from '../later-members.ts';
 import { allowIdentityMismatch, keepReplaced, removeFirst } from './backup-options.ts';
 import { maxReferenceLength } from './images/image-reference.ts';
 import { variableNamePattern, variablePattern } from './lxc-formats.ts';
 import { PropertyString } from './property-string.ts';
 import { disk, management, memory, network, option, processor, setting, state } from './traits/declare.ts';
+import { serviceCheckFields } from './traits/service-check.ts';
 import { DisplayName, Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
 
 const Optional = Type.Optional;
@@ -152,6 +154,7 @@ const generalFields = {
   }),
   onboot: management(flag('Start at boot.', { default: false })),
   startup: management(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' })),
+  ...serviceCheckFields,
   protection: management(flag('Prevent the removal of the container and its disks.', { default: false })),
   template: management(flag('Template: can be cloned, but not started.', { default: false }), {
     immediate: false,

@@ -3,7 +3,9 @@
  * create and update requests. The server uses it for validation, and the Web UI builds its forms from it.
  * Each option also declares its traits; see traits/declare.ts.
  */
+
 import { allowIdentityMismatch, keepReplaced, removeFirst } from './backup-options.ts';
+import { serviceCheckFields } from './traits/service-check.ts';
 import './qemu-formats.ts';
 import { PropertyString } from './property-string.ts';
 import { Efidisk, IdeDrive, SataDrive, ScsiDrive, Tpmstate, UnusedDrive, VirtioDrive } from './qemu-drive.ts';
@@ -90,6 +92,7 @@ const generalFields = {
   startup: management(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' }), {
     affectsNode: true,
   }),
+  ...serviceCheckFields,
   protection: management(flag('Prevent the removal of the guest and its disks.', { default: false })),
   template: management(flag('Template: can be cloned, but not started.', { default: false }), {
     immediate: false,

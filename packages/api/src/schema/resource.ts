@@ -1,4 +1,5 @@
 /** Result schemas shared by several methods. */
+import { ServiceState } from './traits/service-check.ts';
 import { Bit, Bytes, Enum, type Static, Texts, Type } from './types.ts';
 
 const Optional = Type.Optional;
@@ -71,6 +72,7 @@ export const Resource = Type.Object({
     }),
   ),
   ...haFreezeFields,
+  service: Optional(ServiceState),
   'cgroup-mode': Optional(Type.Integer()),
   reason: Optional(
     Enum(['silent', 'stopped', 'stranger', 'refused', 'clock'], {

@@ -29,6 +29,10 @@ const forms = {
   header: { masked: (item) => `${/^name=[^,]*,/.exec(item)?.[0] ?? ''}value=${base64Mask}` },
   'url-password': { masked: (url) => url.replace(/(:\/\/[^:/]*):.*@/, '$1:********@') },
   'url-path': { masked: (url) => `${/^https?:\/\/[\w.:[\]-]+\/(?!.*@)/.exec(url)?.[0] ?? ''}${mask}` },
+  check: {
+    masked: (check) =>
+      check.replace(/^(?!(?:none|tcp:\d+|https?:\d+[^?]*)$)(command:|https?:[^?]*\?)?.+/s, `$1${mask}`),
+  },
   'lxc-lines': {
     separator: '\n',
     masked: (line) =>

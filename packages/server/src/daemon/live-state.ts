@@ -23,6 +23,10 @@ import { agentInterfaces } from '../guests/qemu/agent/interfaces.ts';
 import { Balancer } from '../guests/qemu/balloon/balancer.ts';
 import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
 import { dropBitmaps } from '../guests/qemu/saved-bitmaps/save-restore.ts';
+import { findServiceCheck } from '../guests/service-check/definition.ts';
+import { ServiceMonitor } from '../guests/service-check/monitor.ts';
+import { runProbe } from '../guests/service-check/probe.ts';
+import type { ServiceCheck } from '../guests/service-check/types.ts';
 import { guestPressure } from '../host/process/pressure.ts';
 import { memoryInfo } from '../host/process/procfs.ts';
 import { guarded } from '../host/unexpected-errors.ts';
@@ -32,7 +36,7 @@ import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import { MetricExport } from '../status/metric-export.ts';
-import { ResourceTable } from '../status/resources.ts';
+import { isPaused, ResourceTable } from '../status/resources.ts';
 import { StorageMeasurements } from '../storage/core/activation/measurements.ts';
 import { storageConfigPath } from '../storage/core/config/storage-config.ts';
 import type { StorageSummary } from '../storage/core/manager.ts';
@@ -46,6 +50,7 @@ export interface LiveState {
   readonly monitor: QemuMonitor;
   readonly containers: LxcMonitor;
   readonly outages: Outages;
+  readonly checks: ServiceMonitor;
   readonly sampler: Sampler;
   readonly metricExport: MetricExport;
   readonly metricSender: MetricSender;
@@ -74,6 +79,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     monitor: () => all,
     sampler: () => sampler,
     address: (vmid) => addresses.get(vmid),
+    service: (guest) => checks.verdict(guest),
     events,
   });
   const changed = (vmid: number) => {
@@ -89,7 +95,16 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     outages,
   );
   const all = new AllGuests([monitor, containers]);
+  const checks: ServiceMonitor = new ServiceMonitor({
+    running: () => all.all(),
+    isPaused,
+    checkOf: (vmid): ServiceCheck | undefined => guests.get(vmid) && findServiceCheck(store, vmid),
+    probe: (vmid, check, signal) => runProbe(services, vmid, check, signal),
+    onChange: (vmid) => resources.updateGuest(vmid),
+    now: () => performance.now() / 1000,
+  });
   const guests = new GuestIndex(store, (vmid, summary, path) => {
+    checks.reconsider(vmid);
     outages.reconcile(vmid);
     if (summary?.node !== settings.node) void dropBitmaps(services, vmid);
     resources.updateGuest(vmid);
@@ -163,6 +178,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     monitor,
     containers,
     outages,
+    checks,
     sampler,
     metricExport,
     metricSender: new MetricSender({ store, log, collect }),

@@ -246,6 +246,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     fromStarter('default backup job', () => watchDefaultJob(services)),
     fromStarter('snapshot expiry', () => startSnapshotExpiry(services)),
     fromStarter('container restarts', () => superviseRestarts(services, daemon.live.outages)),
+    fromStarter('service checks', () => daemon.live.checks.start()),
     fromStarter('quotas', () => superviseQuotas(services)),
     fromComponent('health', services.health),
     fromStarter('UPS', () => every('the UPS check', upsPollMs, () => services.ups.round(), { log }).stop),

@@ -21,6 +21,7 @@ import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner } from './core/guest-store.ts';
+import { waitForStartedServices } from './service-check/start-order.ts';
 import { ownShutdownTimeout, startupGroups } from './startup-order.ts';
 
 interface GuestState {
@@ -124,12 +125,14 @@ export async function actOnGuests(
   if (action.order === 'reverse') groups.reverse();
   let begun = 0;
   let done = 0;
+  const started: number[] = [];
   const work = async (queue: Iterable<{ readonly vmid: number; readonly up: number }>) => {
     for (const { vmid, up } of queue) {
       task.signal.throwIfAborted();
       begun++;
       try {
         const hasActed = await actOn(services, vmid, action, task, followUp);
+        if (hasActed && action.order === 'start') started.push(vmid);
         if (hasActed && action.order === 'start' && up > 0 && begun < vmids.length) {
           task.log(msg`[guest.bulkDelay] Guest ${vmid}: waiting ${up} s (startup delay)`);
           await sleep(up * 1000, undefined, { signal: task.signal });
@@ -142,6 +145,7 @@ export async function actOnGuests(
     }
   };
   for (const group of groups) {
+    await waitForStartedServices(services, started.splice(0), task);
     const queue = group.values();
     await Promise.all(Array.from({ length: Math.min(action.workers, group.length) }, () => work(queue)));
   }

@@ -20,13 +20,16 @@ export const guestConfigCheck = (guests: Pick<GuestIndex, 'all'>): HealthCheck =
     }),
 });
 
-/** Reports the warnings of this node's guests: an outage (core/outages.ts), an I/O error, or a QEMU that does not respond. */
+/** Reports the warnings of this node's guests: an outage (core/outages.ts), an I/O error, a QEMU that does not respond, or a failed service check. */
 export const guestStatesCheck = (
   ownResources: () => readonly Static<typeof Resource>[],
   nameOf: GuestNameOf,
 ): HealthCheck => ({
   id: 'guest-states',
   intervalMs: 60_000,
+  // A restart of the guest or the daemon does not prove that an unhealthy service has recovered.
+  canCheck: ({ id }) =>
+    !ownResources().some(({ vmid, service }) => service === 'starting' && id === `guest-state-${vmid}`),
   run: () =>
     ownResources().flatMap((row) => {
       const { vmid, status } = row;

@@ -24,6 +24,12 @@ const schema = Type.Object({
   /** The program had exited, and its restart policy was about to start it again. */
   wasRestarting: Optional(Type.Boolean()),
   waitSeconds: Type.Integer(),
+  /** The time that the service check gets at least, counted from the start. */
+  checkSeconds: Optional(Type.Integer()),
+  /** The previous program was running, and has passed its service check if it had one. */
+  wasWorking: Optional(Type.Boolean()),
+  /** The TCP ports on which it listened. */
+  oldPorts: Optional(Type.Array(Type.Integer())),
   keepsData: Type.Boolean(),
   /** Volume IDs. The config's `rootfs` says whether the new root is in use. */
   oldRoot: Type.String(),

@@ -15,6 +15,7 @@ import { haGuests, isFrozenByDisarm } from './core/ha-start.ts';
 import { recordOutage } from './core/outages.ts';
 import { guestDrivers } from './drivers.ts';
 import { withLockedGuest } from './guest.ts';
+import { waitForStartedServices } from './service-check/start-order.ts';
 
 interface OrderedGuest {
   readonly vmid: number;
@@ -100,7 +101,15 @@ export async function startInOrder(
     // A standby that the user has named is not skipped, so that its start reports the reason.
   ).filter(({ vmid }) => (options.force && options.only) || !hasStandbyMark(services.store, vmid));
   const waitForCeph = cephWaiter(services, task, options.hasShutdownBegun);
+  const started: OrderedGuest[] = [];
   for (const [done, guest] of wanted.entries()) {
+    if (started.some(({ order }) => order < guest.order))
+      await waitForStartedServices(
+        services,
+        started.splice(0).map(({ vmid }) => vmid),
+        task,
+        options.hasShutdownBegun,
+      );
     const { label, lifecycle } = guestDrivers[guest.type];
     if (!lifecycle.isRunning(services.paths, guest.vmid) && !haGuests(services.store).has(guest.vmid))
       await waitForCeph(guest.vmid);
@@ -133,6 +142,7 @@ export async function startInOrder(
     try {
       await withLockedGuest(services, guest, task, (locked) => locked.start());
       task.keep();
+      started.push(guest);
       task.log(msg`[guest.startedInBulk] started ${label} ${guest.vmid}`);
       if (guest.up > 0 && done < wanted.length - 1)
         await sleep(guest.up * 1000, undefined, { signal: task.signal });

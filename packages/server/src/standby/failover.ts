@@ -1,4 +1,5 @@
 /** Makes standbys the active guests: in a failover, in a planned switch, or by unlocking one as it is. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,6 +12,7 @@ import { assertNoUnfinishedRestore } from '../guests/core/config/unfinished-rest
 import { guestLabel, guestOwner, readGuest } from '../guests/core/guest-store.ts';
 import { identityOf } from '../guests/core/identity.ts';
 import { type LockedGuest, withLockedGuest } from '../guests/guest.ts';
+import { waitForStartedServices } from '../guests/service-check/start-order.ts';
 import { startupGroups } from '../guests/startup-order.ts';
 import { startThroughHa } from '../ha/request-outcome.ts';
 import { listOf } from '../host/health-check.ts';
@@ -84,12 +86,16 @@ export async function failOver(
   task: TaskContext,
 ): Promise<void> {
   const vmids = guests.map(({ vmid }) => vmid);
-  const order = startupGroups(services.store, [...new Set(vmids)])
-    .flat()
-    .flatMap(({ vmid, up }) => guests.filter((guest) => guest.vmid === vmid).map((guest) => ({ guest, up })));
+  const order = startupGroups(services.store, [...new Set(vmids)]).flatMap((group, step) =>
+    group.flatMap(({ vmid, up }) =>
+      guests.filter((guest) => guest.vmid === vmid).map((guest) => ({ guest, up, step })),
+    ),
+  );
   if (options.starts) await stopRehearsal(services, job.id, task);
   const failed: number[] = [];
-  for (const [done, { guest, up }] of order.entries()) {
+  const started: number[] = [];
+  for (const [done, { guest, up, step }] of order.entries()) {
+    if (step !== order[done - 1]?.step) await waitForStartedServices(services, started.splice(0), task);
     const label = guestLabel(guest.type);
     task.progress(done / order.length, msg`[guest.named] ${label} ${guest.vmid}`);
     try {
@@ -104,6 +110,7 @@ export async function failOver(
       }
       const hasStarted = await start(services, { ...guest, vmid }, options, task);
       await updateRecord(services.store, job, guest.key, { isStartDone: true });
+      if (hasStarted) started.push(vmid);
       if (hasStarted && up > 0 && done < order.length - 1)
         await sleep(up * 1000, undefined, { signal: task.signal });
     } catch (error) {

@@ -10,6 +10,8 @@ import type { Caller } from '../access/caller.ts';
 import type { GuestMonitor, RunningGuest } from '../guests/core/running-guests.ts';
 import type { GuestSummary } from '../guests/core/summary.ts';
 import type { GuestIndex } from '../guests/guest-index.ts';
+import { serviceWarning } from '../guests/service-check/monitor.ts';
+import type { Verdict } from '../guests/service-check/types.ts';
 import { vmidOf } from '../ha/configuration.ts';
 import { type Freeze, freezeReason } from '../ha/runtime/freeze-watch.ts';
 import { uptime, uptimeOf } from '../host/process/procfs.ts';
@@ -36,6 +38,8 @@ export interface ResourceSources {
   readonly sampler: () => Sampler;
   /** Returns the IP address of a running guest, if it is known. */
   readonly address: (vmid: number) => string | undefined;
+  /** Returns the verdict of a running guest's service check, if it has one. */
+  readonly service?: (guest: RunningGuest) => Verdict | undefined;
   readonly events: EventHub;
 }
 
@@ -364,7 +368,7 @@ function same(a: ResourceRow, b: ResourceRow): boolean {
 
 const isGuest = (row: ResourceRow): boolean => row.type === 'qemu' || row.type === 'lxc';
 
-function isPaused({ watch, frozen }: RunningGuest): boolean {
+export function isPaused({ watch, frozen }: RunningGuest): boolean {
   const qmpstatus = watch?.qmpstatus ?? 'running';
   return powerState({ status: 'running', qmpstatus, frozen: frozen?.() === true }) === 'paused';
 }
@@ -380,7 +384,8 @@ function isFreezeShown({ phase, start, seconds }: Freeze, { process }: RunningGu
 function guestRow(sources: ResourceSources, guest: GuestSummary, lastFreeze?: Freeze): ResourceRow {
   const running = sources.monitor().get(guest.vmid);
   const freeze = running && lastFreeze && isFreezeShown(lastFreeze, running) ? lastFreeze : undefined;
-  const warning = sources.monitor().warning(guest.vmid);
+  const verdict = running && !isPaused(running) ? sources.service?.(running) : undefined;
+  const warning = sources.monitor().warning(guest.vmid) ?? (verdict && serviceWarning(verdict));
   const sample = sources.sampler().guest(guest.vmid);
   const ip = running && sources.address(guest.vmid);
   return {
@@ -406,6 +411,7 @@ function guestRow(sources: ResourceSources, guest: GuestSummary, lastFreeze?: Fr
     diskwrite: running ? sample.diskwrite : 0,
     uptime: running ? uptimeOf(running.process, uptime()) : 0,
     ...(ip === undefined ? {} : { ip }),
+    ...(verdict && { service: verdict.state }),
     ...(guest.displayName ? { 'display-name': guest.displayName } : {}),
     ...(guest.isStack ? { stack: 1 } : {}),
     ...(guest.tags === undefined ? {} : { tags: guest.tags }),

@@ -155,6 +155,13 @@ export function ObjectIcon({ row, bare }: { row: Resource; bare?: boolean }) {
   );
 }
 
+const serviceLabels = {
+  healthy: 'state.healthy',
+  starting: 'state.serviceStarting',
+  unhealthy: 'state.unhealthy',
+  unknown: 'state.attention',
+} as const;
+
 /** Shows the resource's state as a badge. A warning from the server becomes the tooltip. */
 export function StateBadge({ row }: { row: Resource }) {
   const t = useT();
@@ -164,10 +171,12 @@ export function StateBadge({ row }: { row: Resource }) {
   const problem = textIn(row, isFrozen ? 'ha-freeze-reason' : 'warning') ?? textIn(row, 'error');
   const warning = problem === undefined ? reason && t(reason) : localized(problem);
   const warns = row.warning !== undefined && !hasFailed(row) && !isFrozen;
+  const service = row.service && state === 'running' ? serviceLabels[row.service] : undefined;
+  const note = warns && row.service !== 'unhealthy' ? 'state.attention' : service;
   return (
     <Badge tone={warns ? 'warn' : state === 'available' ? 'good' : tones[state]} title={warning}>
       {t(labels[state])}
-      {warns ? ` · ${t('state.attention')}` : ''}
+      {note ? ` · ${t(note)}` : ''}
     </Badge>
   );
 }

@@ -73,7 +73,8 @@ export const lxcUpdateImage = defineMethod({
         minimum: 0,
         maximum: 3600,
         default: 20,
-        description: 'Seconds for which the new program must stay up.',
+        description:
+          'Seconds for which the new program must stay up. Its service check gets as long, or by default 180 s, and at least its start period.',
       }),
     ),
     'changed-files': Optional(

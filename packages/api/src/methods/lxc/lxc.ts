@@ -3,6 +3,7 @@
 import { defineMethod } from '../../method.ts';
 import { lxcConfigFields, lxcCreateFields, lxcUpdateFields, lxcVolumeKeys } from '../../schema/lxc-config.ts';
 import { haFreezeFields } from '../../schema/resource.ts';
+import { ServiceState } from '../../schema/traits/service-check.ts';
 import { Bit, Bytes, Digest, Enum, Format, Node, Texts, Type } from '../../schema/types.ts';
 import { audit, guest, guestMethodParts, guestOnly } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
@@ -45,6 +46,7 @@ const status = {
   diskwrite: Optional(Bytes()),
   ...pressureFields,
   ...haFreezeFields,
+  service: Type.Optional(ServiceState),
   netin: Optional(Bytes()),
   netout: Optional(Bytes()),
   error: Optional(Type.String({ description: 'Why the configuration cannot be read.' })),

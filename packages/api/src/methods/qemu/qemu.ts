@@ -4,6 +4,7 @@ import { defineMethod } from '../../method.ts';
 import { qemuConfigFields, qemuCreateFields, qemuUpdateFields } from '../../schema/qemu-config.ts';
 import { syncTimeOnResume } from '../../schema/qemu-options.ts';
 import { ConsoleAccess, haFreezeFields } from '../../schema/resource.ts';
+import { ServiceState } from '../../schema/traits/service-check.ts';
 import { Bit, Bytes, Digest, Enum, Format, Node, Null, StorageId, Texts, Type } from '../../schema/types.ts';
 import { guest, guestMethodParts } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
@@ -51,6 +52,7 @@ const status = {
   diskwrite: Optional(Bytes()),
   ...pressureFields,
   ...haFreezeFields,
+  service: Type.Optional(ServiceState),
   netin: Optional(Bytes()),
   netout: Optional(Bytes()),
   nics: Optional(

@@ -18,6 +18,8 @@ export type GuestRow = {
   readonly lock?: string;
   readonly standby?: 'copy' | 'original';
   readonly 'ha-frozen'?: 0 | 1;
+  readonly service?: string;
+  readonly warning?: string;
   readonly uid?: string;
   readonly maxcpu?: number;
   readonly maxmem?: number;

@@ -20,6 +20,7 @@ const cellsOf = (guest: GuestRow): string[] => [
     guest.template ? 'template' : guest.status,
     guest.standby && (guest.standby === 'copy' ? '(standby)' : '(locked original)'),
     guest['ha-frozen'] && '(frozen)',
+    guest.service && `(${guest.service === 'unknown' ? 'health unknown' : guest.service})`,
     guest.lock && `(${guest.lock})`,
   ]
     .filter(Boolean)
@@ -63,6 +64,8 @@ export const listCommand: LocalCommand = {
     if (output.format !== 'text') return code;
     for (const guest of guests)
       if (!output.quiet && guest['ha-frozen'] !== undefined) system.err(freezeLine(guest, guestLabel(guest)));
+    for (const guest of guests)
+      if (!isAll && guest.service && guest.warning) system.err(`${guestLabel(guest)}: ${guest.warning}\n`);
     for (const { connection, services, ...guest } of rows) {
       if (services) system.out(`\n${serviceTable(session, services)}`);
       if (connection) system.out(`\n${connectionLines(session, guest, connection)}`);

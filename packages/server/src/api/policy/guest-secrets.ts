@@ -8,6 +8,7 @@ import { maskConfigLine, secretGuestFields } from '../../guests/core/config/conf
 type Reader = Pick<Caller, 'can'>;
 
 const guestPrivileges: Readonly<Record<string, Privilege>> = {
+  check: 'VM.Config.Options',
   cipassword: 'VM.Config.Cloudinit',
   cmd: 'VM.Config.Options',
   entrypoint: 'VM.Config.Options',

@@ -10,6 +10,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
+import { findServiceCheck } from '../../guests/service-check/definition.ts';
 import { parseStartup } from '../../guests/startup-order.ts';
 import { errorCode } from '../../host/files.ts';
 import { memoryInfo } from '../../host/process/procfs.ts';
@@ -68,6 +69,8 @@ interface Copy {
 /** Time in seconds after which the screenshot is taken of a VM whose boot cannot be detected. */
 const maxBlindWaitSeconds = 90;
 
+const orderOf = ({ properties }: GroupMember) => parseStartup(properties.startup).order;
+
 /** Boots the group and calls `whileUp` with the results in start order. Afterward, it removes the copies and the bridge. */
 export function testGroup<T>(
   services: BackupServices,
@@ -76,7 +79,6 @@ export function testGroup<T>(
   task: TaskContext,
   whileUp: (results: readonly MemberResult[]) => Promise<T>,
 ): Promise<T> {
-  const orderOf = ({ properties }: GroupMember) => parseStartup(properties.startup).order;
   const ordered = [...members].sort((a, b) => orderOf(a) - orderOf(b) || a.vmid - b.vmid);
   const avoided = [...(options.avoided ?? []), ...members.map(({ vmid }) => vmid)];
   const failures: MemberResult[] = [];
@@ -161,7 +163,7 @@ function withCopy<T>(
   });
 }
 
-/** Starts the guests as a node does at boot: one after another, with their startup delays. They then boot side by side. */
+/** Starts the guests as a node does at boot: one after another, with their startup delays. They then boot side by side, except that a guest waits for the service checks of those with a lower order. */
 async function bootInOrder(
   services: BackupServices,
   copies: readonly Copy[],
@@ -172,6 +174,9 @@ async function bootInOrder(
   const boots: Promise<MemberResult>[] = [];
   let done = 0;
   for (const [index, copy] of copies.entries()) {
+    const isNeeded = ({ member, guest }: Copy) =>
+      orderOf(member) < orderOf(copy.member) && findServiceCheck(services.store, guest.vmid) !== undefined;
+    await Promise.all(copies.flatMap((other, at) => (isNeeded(other) ? [boots[at]] : [])));
     if (task.signal.aborted) break;
     await new Promise<void>((onStarted) => {
       const boot = bootCopy(services, copy, { ...options, begin, onStarted }, task).finally(() => {

@@ -7,6 +7,7 @@ import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { waitForScript } from '../core/check-script.ts';
+import { confirmService } from '../core/confirm-service.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { BootOptions, BootTester } from '../core/strategy.ts';
 import { containerRestorer } from './restore-container.ts';
@@ -21,8 +22,8 @@ export const containerBootTester: BootTester = {
 };
 
 /**
- * A container counts as booted if its init is still running after a few seconds. An optional script can
- * perform a stricter check.
+ * A script decides if there is one, and else the container's service check. Without either, it counts as booted if its
+ * init is still running after a few seconds.
  */
 async function boot(
   services: BackupServices,
@@ -34,7 +35,8 @@ async function boot(
   await guest.start();
   if (script !== undefined)
     await waitForScript(services, guest.vmid, script, withTimeLimit(task.signal, timeout * 1000), task);
-  else await sleep(5000, undefined, { signal: task.signal });
+  else if (!(await confirmService(services, guest.vmid, timeout, task)))
+    await sleep(5000, undefined, { signal: task.signal });
   if (!guest.isRunning())
     throw new RyokanError(
       'failed',

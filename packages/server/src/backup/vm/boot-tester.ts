@@ -16,6 +16,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { retryWhile, waitUntil } from '../../util/wait-until.ts';
 import { pollIntervalMs, waitForScript } from '../core/check-script.ts';
+import { confirmService } from '../core/confirm-service.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { BootOptions, BootTester } from '../core/strategy.ts';
 import { withOverlays } from './overlays.ts';
@@ -64,11 +65,18 @@ async function boot(
   const begin = performance.now();
   await guest.start();
   const limit = withTimeLimit(task.signal, timeout * 1000);
+  let hasBooted = false;
   try {
     await waitForBootSignals(services, vmid, options, limit, task);
+    hasBooted = true;
+    if (options.script === undefined) {
+      // The node shares no network with the copy, so only the agent can run the check.
+      const seconds = hasAgent(services, vmid) ? timeout - (performance.now() - begin) / 1000 : 0;
+      await confirmService(services, vmid, seconds, task);
+    }
   } catch (error) {
     task.signal.throwIfAborted();
-    if (!limit.aborted) throw error;
+    if (hasBooted || !limit.aborted) throw error;
     throw new RyokanError(
       'failed',
       guest.isRunning()

@@ -1,5 +1,6 @@
 /** The interface that hides the differences between VMs and containers. Implemented in qemu/ and lxc/. */
 
+import type { Socket } from 'node:net';
 import type { Caller } from '../../access/caller.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/core/driver.ts';
@@ -7,6 +8,7 @@ import type { TrashRecord } from '../../storage/trash/entries.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
 import type { CommandRunner } from '../exec/command.ts';
+import type { DefaultCheck, GuestPort } from '../service-check/types.ts';
 import type { ConfigChange, ConfigProperties, GuestConfigFile } from './config/config-file.ts';
 import type { HotplugProblems } from './config/hotplug-result.ts';
 import type { CloneSize } from './copy/clone-size.ts';
@@ -71,6 +73,13 @@ export interface GuestDriver {
   readonly commands: CommandRunner;
   /** Asks a running guest for its network interfaces. Rejects if a VM has no responding guest agent. */
   interfaces(services: GuestServices, vmid: number): Promise<readonly GuestInterface[]>;
+  /**
+   * Opens a TCP connection that can reach nothing but this guest. Returns undefined if
+   * the node has no such path. Rejects with the error of the socket.
+   */
+  connect(services: GuestServices, vmid: number, target: GuestPort): Promise<Socket | undefined>;
+  /** Returns the service check that the guest's image declares. Containers only. */
+  imageCheck?(properties: ConfigProperties): DefaultCheck | undefined;
   /** Registers the undos that only tasks of this guest type record. */
   registerUndos(undos: UndoTable, services: GuestServices): void;
 }

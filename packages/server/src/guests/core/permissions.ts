@@ -7,6 +7,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { hasSetAsideName, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
+import type { ConfigChange } from './config/config-file.ts';
 import { forbiddenTags, tagRules } from './config/tag-rules.ts';
 import type { GuestServices } from './guest-services.ts';
 import type { GuestType } from './guest-store.ts';
@@ -32,6 +33,17 @@ export function authorizeOnGuest(
   any = false,
 ): void {
   if (pool === undefined || !caller.can(pool, privileges, any)) caller.authorize(path, privileges, any);
+}
+
+/** A command in the service check runs in the guest, so it needs the privilege to run commands there. */
+export function authorizeCheck(
+  caller: Caller,
+  guest: GuestAclPaths,
+  type: GuestType,
+  change: ConfigChange,
+): void {
+  if (change.set.check?.startsWith('command:'))
+    authorizeOnGuest(caller, guest, [type === 'lxc' ? 'VM.Console' : 'VM.GuestAgent.Unrestricted']);
 }
 
 export const onlyRoot = (key: string): RyokanError =>

@@ -1,6 +1,7 @@
 /** The guest driver for containers. */
 
 import type { GuestDriver } from '../core/driver.ts';
+import { imageCheck } from './application/image-check.ts';
 import { containerConfigRules } from './config-rules.ts';
 import { containerCloning } from './copy/clone.ts';
 import { containerVolumes } from './copy/volume-operations.ts';
@@ -10,6 +11,7 @@ import { assertContainerRemovable } from './lifecycle/destroy.ts';
 import { freezeContainer } from './lifecycle/freeze.ts';
 import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecycle/power.ts';
 import { containerRuntime } from './lifecycle/runtime.ts';
+import { connectToContainer } from './lifecycle/service-port.ts';
 import { assertContainerStartable, startContainer } from './lifecycle/start.ts';
 import { containerPermissions } from './permissions.ts';
 import { containerSnapshots } from './snapshot/operations.ts';
@@ -40,5 +42,7 @@ export const lxcDriver: GuestDriver = {
   permissions: containerPermissions,
   commands: containerCommands,
   interfaces: ({ paths }, vmid) => containerInterfaces(paths, vmid),
+  connect: connectToContainer,
+  imageCheck,
   registerUndos: containerUndos,
 };

@@ -13,6 +13,7 @@ import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
 import {
+  authorizeCheck,
   authorizeOnGuest,
   authorizeOption,
   authorizeSetAsideUse,
@@ -79,6 +80,7 @@ function authorizeOptions(
   unprivileged: boolean,
 ): void {
   if (caller.isRoot) return;
+  authorizeCheck(caller, guest, 'lxc', change);
   const attached = Object.entries(present).flatMap(([key, text]) =>
     isVolumeKey(key) ? (volumeOf(key, text) ?? []) : [],
   );

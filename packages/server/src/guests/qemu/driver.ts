@@ -16,6 +16,7 @@ import { vmRuntime } from './lifecycle/runtime.ts';
 import { shutDown } from './lifecycle/shutdown.ts';
 import { assertVmStartable, startVm } from './lifecycle/start.ts';
 import { vmPermissions } from './permissions.ts';
+import { connectToVm } from './service-port.ts';
 import { vmSnapshots } from './snapshot/operations.ts';
 import { vmUndos } from './undos.ts';
 
@@ -48,5 +49,6 @@ export const qemuDriver: GuestDriver = {
   permissions: vmPermissions,
   commands: vmCommands,
   interfaces: agentInterfaces,
+  connect: connectToVm,
   registerUndos: vmUndos,
 };

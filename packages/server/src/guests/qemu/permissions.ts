@@ -24,6 +24,7 @@ import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
 import {
+  authorizeCheck,
   authorizeOnGuest,
   authorizeOption,
   authorizeSetAsideUse,
@@ -130,6 +131,7 @@ function authorizeOptions(
   present: Readonly<Record<string, string>>,
 ): void {
   if (caller.isRoot) return;
+  authorizeCheck(caller, guest, 'qemu', change);
   const attached = Object.entries(present).flatMap(([key, text]) =>
     isVolumeKey(key) ? (volumeOf(key, text) ?? []) : [],
   );

@@ -17,6 +17,7 @@ import { cephSafety } from './messages/ceph-safety.ts';
 import { cephSetup } from './messages/ceph-setup.ts';
 import { cephStatus } from './messages/ceph-status.ts';
 import { certificate } from './messages/certificate.ts';
+import { check } from './messages/check.ts';
 import { classes } from './messages/class.ts';
 import { cluster } from './messages/cluster.ts';
 import { config } from './messages/config.ts';
@@ -139,6 +140,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...consequence,
   ...console,
   ...quota,
+  ...check,
   ...classes,
   ...sdnConfig,
   ...sdnRouting,

@@ -28,6 +28,8 @@ import { authorizeTemplate } from './lxc-tasks.ts';
 
 type Params = ParamsOf<typeof lxcUpdateImage>;
 
+/** A new version may convert its data before it serves requests. */
+const defaultCheckSeconds = 180;
 const defaultWaitSeconds = 20;
 
 function wantedImage(services: Services, { vmid, reference, ostemplate }: Params) {
@@ -92,6 +94,7 @@ export function lxcImageHandler(table: HandlerTable, services: Services): void {
         ...image,
         backupStorage: params['backup-storage'],
         waitSeconds,
+        checkSeconds: params.wait ?? defaultCheckSeconds,
         keepsData,
         changedFiles: params['changed-files'] ?? 'merge',
         hasShutdownBegun,

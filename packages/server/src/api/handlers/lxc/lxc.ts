@@ -172,6 +172,7 @@ function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void 
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),
       ...haFreezeOf(row),
+      ...(row?.service && { service: row.service }),
       ...(texts === undefined ? {} : { texts }),
       ...(running ? { pid: running.process.pid, ...sampler.guest(vmid).pressure } : {}),
       ...(running?.frozen?.() ? { frozen: 1 as const } : {}),

@@ -209,6 +209,7 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),
       ...haFreezeOf(row),
+      ...(row?.service && { service: row.service }),
       ...(texts === undefined ? {} : { texts }),
       ...(guest?.serial ? { serial: 1 as const } : {}),
       ...(running ? { pid: running.process.pid, ...services.sampler.guest(vmid).pressure } : {}),

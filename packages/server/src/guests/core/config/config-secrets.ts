@@ -11,9 +11,10 @@ export const secretGuestFields: Readonly<Record<string, TSchema>> = Object.fromE
   ),
 );
 
-/** Masks the secret in a line of a guest config, also in a damaged line that lacks its colon. */
+/** Masks the secret in a line of a guest config, also in a damaged line that lacks its colon, and in an archive's comment. */
 export function maskConfigLine(line: string, isShown: (key: string) => boolean = () => false): string {
-  const [, start = '', name = '', value = ''] = /^(\s*([\w.-]+)\s*[:=]?\s*)(.*)$/s.exec(line) ?? [];
+  const [, start = '', name = '', value = ''] =
+    /^(\s*(?:#qmdump#)?([\w.-]+)\s*[:=]?\s*)(.*)$/s.exec(line) ?? [];
   const lower = name.toLowerCase();
   const key = lower === 'lxc.environment.runtime' ? 'env' : lower.startsWith('lxc.') ? 'lxc' : lower;
   const schema = secretGuestFields[key];
@@ -21,7 +22,7 @@ export function maskConfigLine(line: string, isShown: (key: string) => boolean =
   return key === 'lxc' ? maskSecret(schema, line) : start + maskSecret(schema, value);
 }
 
-const secretLine = new RegExp(`^\\s*(?:${Object.keys(secretGuestFields).join('|')})`, 'im');
+const secretLine = new RegExp(`^\\s*(?:#qmdump#)?(?:${Object.keys(secretGuestFields).join('|')})`, 'im');
 
 /** Returns false only if `maskConfigLine` hides nothing in the text. */
 export const mayHaveSecrets = (text: string): boolean => secretLine.test(text);

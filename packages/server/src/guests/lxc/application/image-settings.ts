@@ -20,6 +20,10 @@ export interface ImageSettings {
   /** Normalized absolute paths. */
   readonly Volumes: readonly string[];
   readonly StopSignal: string;
+  /** Docker's extension, with times in nanoseconds. A value of 0 is unset. */
+  readonly Healthcheck?: { readonly Test: readonly string[] } & Readonly<
+    Record<'Interval' | 'Timeout' | 'StartPeriod' | 'Retries', number>
+  >;
 }
 
 /** Every snapshot repeats the settings in the config, whose size is limited. */
@@ -29,6 +33,18 @@ const isObject = (value: unknown): value is Record<string, unknown> => typeof va
 const isText = (value: unknown): value is string => typeof value === 'string' && !value.includes('\0');
 const text = (value: unknown): string => (isText(value) ? value : '');
 const texts = (value: unknown): string[] => (Array.isArray(value) ? value.filter(isText) : []);
+
+const amount = (value: unknown): number =>
+  typeof value === 'number' && value > 0 ? Math.min(value, 1e15) : 0;
+
+function healthcheck(config: unknown): Pick<ImageSettings, 'Healthcheck'> {
+  const check = isObject(config) && isObject(config.Healthcheck) ? config.Healthcheck : {};
+  const Test = texts(check.Test);
+  if (Test.length === 0) return {};
+  const { Interval, Timeout, StartPeriod, Retries } = check;
+  const times = { Interval: amount(Interval), Timeout: amount(Timeout), StartPeriod: amount(StartPeriod) };
+  return { Healthcheck: { Test, ...times, Retries: amount(Retries) } };
+}
 
 /** Returns the well-formed settings in an image's `config` object. */
 export function imageSettings(config: unknown): ImageSettings {
@@ -44,12 +60,13 @@ export function imageSettings(config: unknown): ImageSettings {
     WorkingDir: text(WorkingDir),
     Volumes: [...new Set(volumes.map((path) => posix.resolve('/', path)))].filter((path) => path !== '/'),
     StopSignal: text(StopSignal),
+    ...healthcheck(config),
   };
 }
 
 /** Returns the value of `oci-config`: one line of ASCII, without the empty settings. */
 export function formatImageSettings(settings: ImageSettings): string {
-  const filled = Object.entries(settings).filter(([, value]) => value.length > 0);
+  const filled = Object.entries(settings).filter(([, value]) => value.length !== 0);
   const stored = JSON.stringify(Object.fromEntries(filled)).replace(
     /[^ -~]/g,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,

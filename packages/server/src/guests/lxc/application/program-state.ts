@@ -17,9 +17,16 @@ export function hasExited(pid: number): boolean {
   return status === '' || (/^State:\s*Z/m.test(status) && /^Threads:\s*1$/m.test(status));
 }
 
-/** Returns whether any process in the network namespace of `pid` listens on a TCP port. */
-export const isListening = (pid: number): boolean =>
-  ['net/tcp', 'net/tcp6'].some((file) => /^ *\d+: \S+ \S+ 0A /m.test(read(pid, file)));
+/** Returns the TCP ports on which any process in the network namespace of `pid` listens. */
+export function listeningPortsOf(pid: number): number[] {
+  const table = read(pid, 'net/tcp') + read(pid, 'net/tcp6');
+  const ports = [...table.matchAll(/^ *\d+: \w+:(\w+) \S+ 0A /gm)].map(([, port = '']) =>
+    Number.parseInt(port, 16),
+  );
+  return [...new Set(ports)];
+}
+
+export const isListening = (pid: number): boolean => listeningPortsOf(pid).length > 0;
 
 /** Returns whether the process catches the signal, or has blocked it in order to wait for it. */
 export function handlesSignal(pid: number, signal: number): boolean {

@@ -3,7 +3,7 @@
  *
  * 1. Wait for other backups, unpack the image into a new volume and reserve space to go back, while the program still runs.
  * 2. Shut down, take a snapshot or backup, copy the changed files, and make the new volume the root in one config write.
- * 3. Start and watch the new program. If it exits, go back.
+ * 3. Start and watch the new program. If it exits or fails its service check, go back.
  *
  * The snapshot and the backup discard the task's undos when they succeed. From the end of step 1, an `UpdateRecord`
  * therefore takes their place, and `settle` can complete the update from any point.
@@ -48,6 +48,7 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { LaunchTask } from '../../steps.ts';
 import { GoBackSpace } from './go-back-space.ts';
+import { judgeNewProgram, observeOldProgram } from './judge.ts';
 import {
   goBack,
   imageOptions,
@@ -68,6 +69,7 @@ export interface UpdateRequest {
   readonly source: { readonly reference?: string; readonly digest?: string };
   readonly backupStorage: string | undefined;
   readonly waitSeconds: number;
+  readonly checkSeconds: number;
   readonly keepsData: boolean;
   readonly changedFiles: ChangedFilesPolicy;
   readonly hasShutdownBegun: () => boolean;
@@ -209,6 +211,8 @@ async function stage(
     wasRunning,
     wasRestarting,
     waitSeconds,
+    checkSeconds: request.checkSeconds,
+    ...(await observeOldProgram(services, vmid, task)),
     keepsData,
     oldRoot,
     newRoot: volid,
@@ -294,12 +298,13 @@ async function replicateNow({ store }: GuestServices, vmid: number, task: TaskCo
     );
 }
 
-/** Returns the reason if the program does not stay up. */
+/** Returns the reason if the program does not stay up, or does not work. */
 async function tryNewProgram(
   services: GuestServices,
-  { vmid, waitSeconds }: UpdateRecord,
+  record: UpdateRecord,
   task: TaskContext,
 ): Promise<AnyText | undefined> {
+  const { vmid, waitSeconds } = record;
   const { paths } = services;
   const watch = async (guest: LockedGuest) => {
     if (!guest.isRunning()) await guest.start();
@@ -310,7 +315,9 @@ async function tryNewProgram(
       task.progress(Math.min(1, (performance.now() - began) / (timeoutMs || 1)));
       return !guest.isRunning();
     };
-    if (!(await waitUntil(hasExited, { intervalMs: 200, timeoutMs, signal: task.signal }))) return undefined;
+    await waitUntil(hasExited, { intervalMs: 200, timeoutMs, signal: task.signal });
+    const failure = guest.isRunning() ? await judgeNewProgram(services, record, task) : undefined;
+    if (guest.isRunning()) return failure;
     const reason = initFailure(paths, vmid) ?? 'exit code 0';
     await handleGuestExit(services, lxcDriver.lifecycle, vmid, task);
     return msg`[application.newProgramExited] the new program exited (${reason}). See its output with 'ryokan logs ${vmid}'`;

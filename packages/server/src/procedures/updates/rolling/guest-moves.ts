@@ -11,6 +11,7 @@ import { type AnyText, joinTexts, msg, textIn } from '@ryokan/api/text.ts';
 import { pollSeconds } from '../../../cluster/rpc/cluster-client.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../../guests/core/ha-start.ts';
+import { waitForReportedServices } from '../../../guests/service-check/start-order.ts';
 import { shutdownTimeoutOf, startupGroups } from '../../../guests/startup-order.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { waitForHaRequest } from '../../../ha/request-outcome.ts';
@@ -148,21 +149,30 @@ export async function bringBack(context: RunContext, progress: NodeProgress): Pr
   );
 }
 
-/** Returns the moves that shut a guest down, each with the guest's startup delay in seconds. */
+/** Returns the moves that shut a guest down, each with the guest's startup delay in seconds and its step in the order. */
 function shutdownsInStartupOrder({ store }: RunContext, moves: readonly RecordedMove[]) {
   const shutdowns = moves.filter(({ action }) => action === 'shutdown');
   const vmids = shutdowns.map(({ vmid }) => vmid);
-  return startupGroups(store, vmids)
-    .flat()
-    .flatMap(({ vmid, up }) => shutdowns.filter((move) => move.vmid === vmid).map((move) => ({ move, up })));
+  return startupGroups(store, vmids).flatMap((group, step) =>
+    group.flatMap(({ vmid, up }) =>
+      shutdowns.filter((move) => move.vmid === vmid).map((move) => ({ move, up, step })),
+    ),
+  );
 }
 
 async function startAgain(context: RunContext, moves: readonly RecordedMove[]): Promise<void> {
   let delaySeconds = 0;
-  for (const { move, up } of shutdownsInStartupOrder(context, moves)) {
+  const started: { readonly vmid: number; readonly step: number }[] = [];
+  for (const { move, up, step } of shutdownsInStartupOrder(context, moves)) {
+    const earlier = started.some((guest) => guest.step < step)
+      ? started.splice(0).map(({ vmid }) => vmid)
+      : [];
+    if (earlier.length > 0)
+      await waitForReportedServices(context.store, context.client, earlier, context.task);
     for (let waited = 0; waited < delaySeconds; waited += pollSeconds) await context.client.pause();
     const node = guestOwner(context.store, move.vmid)?.node;
     await forGuest(move.vmid, changePower(context, move, node, 'start'));
+    started.push({ vmid: move.vmid, step });
     delaySeconds = up;
   }
 }

@@ -11,6 +11,7 @@ import SwitchForm from '../container/switch-form.tsx';
 import VariablesForm from '../container/variables-form.tsx';
 import { agentFieldTexts } from '../vm/dialogs/field-texts.ts';
 import { bootList } from '../vm/hardware-model.ts';
+import CheckForm from './check-form.tsx';
 import { bootOrder, valueAfterRestart } from './config-model.ts';
 import { changeOf } from './device-change.ts';
 import { Dialog, type FormProps, type OptionProps } from './option-form.tsx';
@@ -36,6 +37,8 @@ export default function OptionDialog(props: OptionProps) {
       return <BootForm {...props} value={value} />;
     case 'startup':
       return <StartupForm {...props} value={value} />;
+    case 'check':
+      return <CheckForm {...props} value={value} />;
     case 'hotplug':
       return <HotplugForm {...props} value={value} />;
     case 'agent':

@@ -28,6 +28,7 @@ export type OptionKind =
   | { readonly kind: 'number'; readonly min: number; readonly max: number; readonly preset: string }
   | { readonly kind: 'boot' }
   | { readonly kind: 'startup' }
+  | { readonly kind: 'check' }
   | { readonly kind: 'hotplug' }
   | { readonly kind: 'agent' }
   | { readonly kind: 'features' }
@@ -97,6 +98,7 @@ const allRows: readonly OptionRow[] = [
   },
   { key: 'tags', label: 'guest.tags', help: 'wizard.tagsHelp', option: { kind: 'text' } },
   { key: 'onboot', label: 'wizard.onboot', option: { kind: 'flag', preset: false } },
+  { key: 'check', label: 'serviceCheck.title', option: { kind: 'check' } },
   { key: 'startup', label: 'options.startup', option: { kind: 'startup' } },
   { key: 'ostype', label: 'wizard.ostype', option: { kind: 'choice', choices: osTypes, preset: 'other' } },
   { key: 'boot', label: 'options.boot', option: { kind: 'boot' } },
@@ -177,7 +179,7 @@ const allRows: readonly OptionRow[] = [
 
 export const optionRows: readonly OptionRow[] = [
   ...optionRowsInGroup(allRows, 'general', 'name display-name tags ostype protection'),
-  ...optionRowsInGroup(allRows, 'start', 'onboot startup boot reboot freeze'),
+  ...optionRowsInGroup(allRows, 'start', 'onboot startup check boot reboot freeze'),
   ...optionRowsInGroup(
     allRows,
     'guest',

@@ -161,6 +161,10 @@ function optionText(row: OptionRow, value: string | undefined, entries: Entries,
         down: startup.down || '–',
       });
     }
+    case 'check': {
+      const check = value === 'none' ? t('serviceCheck.none') : (value ?? t('serviceCheck.default'));
+      return [check, other('check-timing')].filter(Boolean).join(', ');
+    }
     case 'hotplug': {
       const features = readHotplug(value).join(', ') || t('word.no');
       return value === undefined ? t('form.default', { value: features }) : features;

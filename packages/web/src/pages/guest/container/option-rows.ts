@@ -11,6 +11,7 @@ const allRows: readonly OptionRow[] = [
   },
   { key: 'tags', label: 'guest.tags', help: 'wizard.tagsHelp', option: { kind: 'text' } },
   { key: 'onboot', label: 'wizard.onboot', option: { kind: 'flag', preset: false } },
+  { key: 'check', label: 'serviceCheck.title', option: { kind: 'check' } },
   { key: 'startup', label: 'options.startup', option: { kind: 'startup' } },
   {
     key: 'ostype',
@@ -115,7 +116,7 @@ const allRows: readonly OptionRow[] = [
 
 export const containerOptions: readonly OptionRow[] = [
   ...optionRowsInGroup(allRows, 'general', 'display-name tags ostype arch timezone protection'),
-  ...optionRowsInGroup(allRows, 'start', 'onboot startup entrypoint env'),
+  ...optionRowsInGroup(allRows, 'start', 'onboot startup check entrypoint env'),
   ...optionRowsInGroup(allRows, 'console', 'cmode console tty'),
   ...optionRowsInGroup(allRows, 'system', 'unprivileged docker vpn devices features hookscript debug'),
 ];
