@@ -131,7 +131,7 @@ describe('lifecycle', () => {
     await admin.run('DELETE', qemu(202));
   });
 
-  test('keeps changes to a running VM pending and applies them on the next start', async () => {
+  test('keeps changes to a running VM pending and applies them at a restart', async () => {
     await act(201, 'start');
     await admin.call('PUT', qemu(201, '/config'), { cores: 2, name: 'renamed' });
     const rows = await admin.get<{ key: string; value?: unknown; pending?: unknown }[]>(

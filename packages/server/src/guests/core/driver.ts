@@ -346,6 +346,8 @@ export interface Lifecycle extends GuestRuntime {
   shutdown(services: GuestServices, vmid: number, options: ShutdownOptions, task: TaskContext): Promise<void>;
   /** Stops the guest immediately. Succeeds if the guest is not running. */
   stop(services: GuestServices, vmid: number, task: TaskContext): Promise<void>;
+  /** Applies the pending changes of a stopped guest, as far as that is possible now. Does not reject for the others. */
+  applyPending(services: GuestServices, vmid: number, context: ChangeContext): Promise<void>;
   /** Pauses a running guest, and returns false if it was not executing. Needs no guest lock. */
   pause(services: GuestServices, vmid: number, signal: AbortSignal): Promise<boolean>;
   /** Like `stop`, but without the pre-stop hook, for a guest that is about to be removed. */

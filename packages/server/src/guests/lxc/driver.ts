@@ -9,6 +9,7 @@ import { containerInterfaces } from './interfaces.ts';
 import { containerCommands } from './lifecycle/attach.ts';
 import { assertContainerRemovable } from './lifecycle/destroy.ts';
 import { freezeContainer } from './lifecycle/freeze.ts';
+import { containerPending } from './lifecycle/pending.ts';
 import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecycle/power.ts';
 import { containerRuntime } from './lifecycle/runtime.ts';
 import { connectToContainer } from './lifecycle/service-port.ts';
@@ -33,6 +34,7 @@ export const lxcDriver: GuestDriver = {
     start: startContainer,
     shutdown: shutDown,
     stop: stopContainer,
+    applyPending: containerPending.apply,
     pause: freezeContainer,
     recoveryDelaySeconds,
     kill: async (services, vmid, log) => {

@@ -19,6 +19,7 @@ import { holdRunningShare } from '../core/quota/restart.ts';
 import type { RunningGuest } from '../core/running-guests.ts';
 import { programOutage } from './application/exit.ts';
 import { containerCgroup } from './cgroup.ts';
+import { containerPending } from './lifecycle/pending.ts';
 import {
   containersWithPidFile,
   initFailure,
@@ -152,6 +153,7 @@ export class LxcMonitor {
       log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a container');
     }
     this.attach(vmid);
+    await containerPending.applyAfterExit(this.services, vmid);
   }
 
   private noteFreeze(vmid: number): void {

@@ -10,6 +10,7 @@ import { vmVolumes } from './copy/volume-operations.ts';
 import { assertVmRemovable } from './lifecycle/destroy.ts';
 import { writesThroughPageCache } from './lifecycle/direct-io.ts';
 import { pauseIfRunning } from './lifecycle/pause.ts';
+import { vmPending } from './lifecycle/pending.ts';
 import { killVm, requireRunningVm, stopVm, withQmp } from './lifecycle/power.ts';
 import { vmProcess } from './lifecycle/process.ts';
 import { vmRuntime } from './lifecycle/runtime.ts';
@@ -35,6 +36,7 @@ export const qemuDriver: GuestDriver = {
     start: startVm,
     shutdown: shutDown,
     stop: stopVm,
+    applyPending: vmPending.apply,
     kill: killVm,
     pause: (services, vmid) => withQmp(services, vmid, (qmp) => pauseIfRunning(qmp)),
     moveTarget(paths, vmid) {

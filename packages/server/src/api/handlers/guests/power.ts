@@ -45,6 +45,13 @@ function handlersOf(table: HandlerTable, services: Services, { type, config, lif
     authorizeSkiplock(call, skiplock);
     assertLocalGuestUnlocked(services, type, vmid, skiplock);
   };
+  // The daemon also applies pending changes after an exit, but a client expects them when its task has ended.
+  const endGuest = (vmid: number, task: TaskContext, end: (guest: LockedGuest) => Promise<void>) =>
+    withGuest(vmid, task, async (guest) => {
+      const wasRunning = guest.isRunning();
+      await end(guest);
+      if (wasRunning) await lifecycle.applyPending(services, vmid, task);
+    });
   table.onTask(start, {
     async check(params, call) {
       authorizeSkiplock(call, params.skiplock);
@@ -60,12 +67,12 @@ function handlersOf(table: HandlerTable, services: Services, { type, config, lif
       checkUnlocked(params, call);
       if (params['overrule-shutdown']) await stopShutdownTasks(services, call, type, params.vmid);
     },
-    run: ({ vmid }, task) => withGuest(vmid, task, (guest) => guest.stop()),
+    run: ({ vmid }, task) => endGuest(vmid, task, (guest) => guest.stop()),
   });
   table.onTask(shutdown, {
     check: checkUnlocked,
     run: ({ vmid, timeout, forceStop }, task) =>
-      withGuest(vmid, task, (guest) => guest.shutdown({ timeout, forceStop })),
+      endGuest(vmid, task, (guest) => guest.shutdown({ timeout, forceStop })),
   });
   table.onTask(reboot, {
     check(params, call) {

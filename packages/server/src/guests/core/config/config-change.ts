@@ -130,7 +130,7 @@ export function configChanges(keySchema: KeySchema) {
   }
 
   /**
-   * Returns the config with its pending changes applied, which is the first step of a guest start. Pass
+   * Returns the config with its pending changes applied, as after a stop and before a start. Pass
    * `only` to apply a single key while the guest is running. `vmid` is as in `mergeChange`.
    */
   function applyPending(file: GuestConfigFile, only?: string, vmid?: number): GuestConfigFile {

@@ -5,6 +5,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isInDryRun, reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { foreignOwner } from '../../../storage/deletion/foreign-volumes.ts';
+import { hasPendingChanges } from '../config/pending-at-stop.ts';
 import { assertNotFollowed } from '../config/standby-mark.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
@@ -34,7 +35,7 @@ export async function planTemplateConversion(
   disk?: string,
 ): Promise<{ guest: StoredGuest; disks: readonly GuestDisk[] }> {
   const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
-  const { properties, snapshots, pending } = guest.file;
+  const { properties, snapshots } = guest.file;
   const name = `${driver.label} ${vmid}`;
   assertGuestUnlocked(properties, driver.type);
   if (properties.template !== '1') assertNotFollowed(services.store, vmid, driver.label);
@@ -54,12 +55,6 @@ export async function planTemplateConversion(
     throw new RyokanError(
       'state',
       msg`[guest.templateRunning] you can't convert ${name} to a template while it is running: stop it first`,
-    );
-  }
-  if (Object.keys(pending.properties).length + Object.keys(pending.delete).length > 0) {
-    throw new RyokanError(
-      'state',
-      msg`[guest.templatePending] ${name} has pending changes, which never apply to a template. Revert them, or start and stop the guest once`,
     );
   }
   const disks = driver.config
@@ -144,7 +139,13 @@ export async function makeTemplate(
   context: ChangeContext,
 ): Promise<void> {
   await guestLock(services, driver.type, vmid, context, async () => {
+    await driver.lifecycle.applyPending(services, vmid, context);
     const plan = await planTemplateConversion(services, driver, vmid, disk);
+    if (hasPendingChanges(plan.guest.file))
+      throw new RyokanError(
+        'state',
+        msg`[guest.templatePending] ${`${driver.label} ${vmid}`} has pending changes, which never apply to a template. Revert them, or start and stop the guest once`,
+      );
     context.undo(finishTemplateUndo, { vmid, disk: disk ?? '' });
     await convert(services, driver, plan, author, context);
   });

@@ -21,6 +21,7 @@ import { handleExitOutsideTask } from '../../core/on-exit.ts';
 import { isSameBoot, Outages } from '../../core/outages.ts';
 import { withoutArgsValues } from '../args-secrets.ts';
 import { connectVmQmp } from '../confinement/vm-qmp.ts';
+import { vmPending } from '../lifecycle/pending.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import {
   isRunning,
@@ -348,7 +349,7 @@ export class QemuMonitor {
       await handleExitOutsideTask(this.services, vmRuntime, vmid, 600_000, before);
       this.onChange(vmid);
       // Reattach in case only the connection was lost or the VM has been restarted since.
-      await this.attach(vmid);
+      await Promise.all([this.attach(vmid), vmPending.applyAfterExit(this.services, vmid)]);
     } catch (error) {
       this.services.log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a guest');
     }
