@@ -85,7 +85,9 @@ test('shows validation errors at their fields and stays on the step', async () =
   await screenshot(page, 'e2e/container-1-wrong');
   expect(await accessibilityFindings(page)).toEqual([]);
   await page.getByLabel('Confirm password').fill('first-secret');
-  await page.getByLabel('SSH public keys').fill(`ssh-ed25519 AAAA${'C3Nz'.repeat(16)} me@laptop`);
+  await page
+    .getByLabel('SSH public keys')
+    .fill('ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me@laptop');
   await next();
   await waitForText('No templates available. Add one below.');
   expect(await page.locator('#ostemplate').getAttribute('aria-invalid')).toBe('true');

@@ -50,7 +50,7 @@ test('a container created from the template boots without failed units', async (
     nameserver: '192.0.2.53',
     timezone: 'Asia/Tokyo',
     password,
-    'ssh-public-keys': 'ssh-ed25519 AAAA me',
+    'ssh-public-keys': 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me',
   });
   expect(await lab.config(100)).toMatchObject({ ostype: 'debian', arch: 'amd64', unprivileged: 1 });
   await lab.power(100, 'start');

@@ -10,7 +10,7 @@ const dumps: Readonly<Record<string, string>> = {
     'hostname: web-1',
     'user: hanako',
     'ssh_authorized_keys:',
-    '  - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample hanako@laptop',
+    '  - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl hanako@laptop',
     'package_upgrade: true',
   ].join('\n'),
   network: 'version: 1\nconfig:\n  - type: physical\n    name: eth0\n    subnets:\n      - type: dhcp4',

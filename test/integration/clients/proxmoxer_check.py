@@ -130,7 +130,7 @@ def check_life(facts):
 
 
 def change(node, vm):
-    key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJx+/= a b@example.org"
+    key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJx+/nkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl a b@example.org"
     return {
         "put": vm.config.put(description="日本語 & 100 % + = ; ü\n2nd line", sshkeys=urllib.parse.quote(key, safe="")),
         "post": done(node, vm.config.post(cores=1, balloon=0)),

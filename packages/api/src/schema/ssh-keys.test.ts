@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { readSshKeys } from './ssh-keys.ts';
 
-const body = 'AAAAC3NzaC1lZDI1NTE5AAAAIHY1bG9uZ2VyLXRoYW4tdGhpcnR5LXR3by1ieXRl';
+const body = 'AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl';
 const key = `ssh-ed25519 ${body}`;
 
 describe('readSshKeys', () => {
   it('accepts authorized_keys lines with comments, options, blank lines and CRLF endings', () => {
-    const lines = [`${key} me@home`, '# old', `from="192.0.2.0/24" ${key}`];
-    expect(readSshKeys(`\n${lines.join('\r\n\r\n')}\r\n`)).toEqual({ lines });
+    const lines = [`${key} me@home`, `from="192.0.2.0/24" ${key}`];
+    expect(readSshKeys(`# old\n${lines.join('\r\n\r\n')}\r\n`)).toEqual({ lines });
     expect(readSshKeys('')).toEqual({ lines: [] });
   });
 
@@ -29,6 +29,7 @@ describe('readSshKeys', () => {
     ['-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaA==\n-----END OPENSSH PRIVATE KEY-----', /private key/],
     ['-----BEGIN RSA PRIVATE KEY-----\nMIIE\n-----END RSA PRIVATE KEY-----', /private key/],
     ['PuTTY-User-Key-File-3: ssh-ed25519\r\nEncryption: none\r\n', /private key/],
+    [key.slice(0, -8), /^key 1 is incomplete/],
     [`${key}\nhello`, /^line 2 is not an SSH public key/],
   ])('rejects %s', (text, problem) => {
     expect(String(readSshKeys(text).problem)).toMatch(problem);

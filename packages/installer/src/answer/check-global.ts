@@ -1,6 +1,8 @@
 /** Checks the table `global` of an answer. */
+
 import { existsSync } from 'node:fs';
 import { checkField } from '@ryokan/api/check-value.ts';
+import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { Format } from '@ryokan/api/schema/types.ts';
 import { type Problem, problem } from '../problem.ts';
 import type { Answer } from './answer.ts';
@@ -50,11 +52,11 @@ export function* globalProblems(global: Answer['global']): Iterable<Problem> {
     );
   yield* passwordProblems(global['root-password'], global['root-password-hashed']);
   for (const [index, key] of (global['root-ssh-keys'] ?? []).entries())
-    if (!/^(?:.* )?(?:ssh|ecdsa|sk)-[\w@.-]+ AAAA[\w+/]{40,}={0,2}(?: .*)?$/.test(key.trim()))
+    if (!readSshKeys(key).lines?.length)
       yield problem(
         'global.root-ssh-keys',
-        `Key ${index + 1} is not an OpenSSH public key. Use the single line of a file such as id_ed25519.pub.`,
-        `${index + 1} 番目の鍵は OpenSSH の公開鍵ではありません。id_ed25519.pub などの内容を 1 行で指定してください。`,
+        `Key ${index + 1} is not a complete OpenSSH public key. Use the single line of a file such as id_ed25519.pub.`,
+        `${index + 1} 番目の鍵は完全な OpenSSH の公開鍵ではありません。id_ed25519.pub などの内容を 1 行で指定してください。`,
       );
 }
 

@@ -122,7 +122,7 @@ describe('parseAnswer', () => {
     edited('password = "correct horse"', `password-hashed = "$6$rounds=5000$salt$${'b.'.repeat(43)}"`),
     edited(
       '[network]',
-      `root-ssh-keys = ["from=\\"192.0.2.9\\" ssh-ed25519 AAAA${'C'.repeat(64)} me@pc\\n"]\n[network]`,
+      `root-ssh-keys = ["from=\\"192.0.2.9\\" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me@pc\\n"]\n[network]`,
     ),
     withStatic('cidr = "2001:db8::5/64"\ngateway = "fe80::1"'),
     withStatic('cidr = "192.0.2.5/32"\ngateway = "198.51.100.1"'),

@@ -1,4 +1,5 @@
 /** Renders the files that give the installed system its name, keyboard, repositories and SSH keys. */
+import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import type { Answer } from '../answer/answer.ts';
 import { xkbSettings } from '../answer/keyboards.ts';
 import type { PlannedFile, PlannedNetwork, SystemSettings } from './plan.ts';
@@ -24,7 +25,7 @@ export function systemFiles(
   { address, dns }: PlannedNetwork,
 ): PlannedFile[] {
   const { layout, variant, option } = xkbSettings(global.keyboard);
-  const keys = (global['root-ssh-keys'] ?? []).map((key) => key.trim());
+  const keys = (global['root-ssh-keys'] ?? []).flatMap((key) => readSshKeys(key).lines ?? []);
   return [
     textFile('/etc/hostname', [hostname]),
     textFile('/etc/hosts', [

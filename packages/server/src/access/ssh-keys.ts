@@ -1,12 +1,11 @@
 /** The SSH public keys that users save for their new guests. They grant no access to a node. */
 import { createHash } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { sshKeyParts } from '@ryokan/api/schema/ssh-keys.ts';
+import { requireSshKeys, sshKeyParts } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, parseSavedKeys, sshKeysCfg } from './access-documents.ts';
 import { authorizeManageSubject } from './delegation.ts';
-import { requireUsableSshKeys } from './ssh-key-check.ts';
 import { splitTokenId } from './user-config.ts';
 import { requireUser } from './users.ts';
 
@@ -31,7 +30,7 @@ export async function addSshKeys(
   text: string,
   author: string,
 ): Promise<void> {
-  const added = requireUsableSshKeys(parameter, text);
+  const added = requireSshKeys(parameter, text);
   if (added.length === 0) throw invalid(msg`[sshKeys.empty] enter at least one public key`);
   await editKeys(store, user, author, (saved) => {
     const keys = [...new Map([...saved, ...added].map((line) => [sshKeyFingerprint(line), line])).values()];

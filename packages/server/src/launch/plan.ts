@@ -5,10 +5,10 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { launchSizes, loginNamePattern } from '@ryokan/api/methods/guests/launch.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { stackImage, stackSize } from '@ryokan/api/schema/images/stack.ts';
+import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { assertPoolExists } from '../access/pools.ts';
-import { requireUsableSshKeys } from '../access/ssh-key-check.ts';
 import { savedSshKeys } from '../access/ssh-keys.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
@@ -132,7 +132,7 @@ export async function planLaunch(
   ]);
   const keyText =
     request['ssh-public-keys'] ?? (isApplication ? '' : savedSshKeys(services.store, caller.user).join('\n'));
-  const keys = requireUsableSshKeys('ssh-public-keys', keyText).join('\n') || undefined;
+  const keys = requireSshKeys('ssh-public-keys', keyText).join('\n') || undefined;
   if (!isTemplate && !isApplication && !isStack && keys === undefined && request.password === undefined)
     throw new ParameterError({
       'ssh-public-keys': msg`[launch.noLogin] the guest would have no login. Specify a public SSH key or a password, or save a key in your account`,

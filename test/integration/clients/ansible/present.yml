@@ -41,7 +41,7 @@
         boot: order=ide2
         serial:
           serial0: socket
-        sshkeys: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJx+/= a b@example.org
+        sshkeys: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJx+/nkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl a b@example.org
     - name: create the second
       community.general.proxmox_kvm:
         node: "{{ node }}"

@@ -48,7 +48,7 @@ export async function classTestbed(users: readonly string[]) {
     guestNode: 'pve1',
   };
   const addGuest = async (vmid: number, pool: string, name = 'own', lines = '') => {
-    const config = `${name && `name: ${name}\n`}meta: uid=${randomId()}\nsshkeys: teacher\n${api.guestLines}${lines}`;
+    const config = `${name && `name: ${name}\n`}meta: uid=${randomId()}\nsshkeys: ssh-ed25519%20AAAAC3NzaC1lZDI1NTE5AAAAIA2MP6019eaMnzSHmIvKqb5UzSsreMzO1WXeplmPfD6w%20teacher\n${api.guestLines}${lines}`;
     await registerGuest(store, 'qemu', api.guestNode, vmid, config, root, { pool });
     await addToPool(store, pool, vmid, root);
   };

@@ -58,9 +58,15 @@ describe('parseVmConfigChange', () => {
       ipconfig0: "invalid format - format error\nip: missing property required by 'gw'\n",
     });
     expect(problem({ ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1' })).toHaveProperty('ipconfig0');
-    const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHY1bG9uZ2VyLXRoYW4tdGhpcnR5LXR3by1ieXRl`;
-    const given = encodeURIComponent(`${key}\r\n`);
+    const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl`;
+    const given = encodeURIComponent(`${key}\n`);
     expect(problem({ sshkeys: given })).toEqual({ sshkeys: given });
+    expect(problem({ sshkeys: encodeURIComponent(`\ufeff# mine\r${key}\r\n`) })).toEqual({
+      sshkeys: encodeURIComponent(key),
+    });
+    expect(problem({ sshkeys: encodeURIComponent(key.slice(0, -8)) })).toEqual({
+      sshkeys: expect.stringContaining('incomplete'),
+    });
     const block = `---- BEGIN SSH2 PUBLIC KEY ----\r\n${key.slice(12)}\r\n---- END SSH2 PUBLIC KEY ----\r\n`;
     expect(problem({ sshkeys: encodeURIComponent(block) })).toEqual({ sshkeys: encodeURIComponent(key) });
     expect(problem({ sshkeys: encodeURIComponent('PuTTY-User-Key-File-3: ssh-ed25519') })).toMatchObject({

@@ -3,11 +3,9 @@
  * changes stay pending until the next start.
  */
 
-import { ParameterError } from '@ryokan/api/errors.ts';
 import { qemuConfigFields, qemuUnusedKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
-import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
+import { normalizeSshKeysOption } from '@ryokan/api/schema/ssh-keys.ts';
 import { keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { configChanges, readChange, withPending } from '../core/config/config-change.ts';
 import type { ConfigChange, GuestConfigFile } from '../core/config/config-file.ts';
 import { listedBootDevices, withoutBootDevice } from './command-line/boot-order.ts';
@@ -31,23 +29,7 @@ export function parseVmConfigChange(params: Readonly<Record<string, unknown>>): 
   const { sshkeys } = change.set;
   return sshkeys === undefined
     ? change
-    : { ...change, set: { ...change.set, sshkeys: normalizeSshKeys(sshkeys) } };
-}
-
-/**
- * Validates the SSH keys and converts keys saved by PuTTY. Without this check, an invalid key would only show
- * up later as a failed login to the guest.
- */
-function normalizeSshKeys(encoded: string): string {
-  let text: string;
-  try {
-    text = decodeURIComponent(encoded);
-  } catch {
-    throw new ParameterError({ sshkeys: msg`[sshKeys.encoding] the keys are not URL-encoded UTF-8` });
-  }
-  const keys = requireSshKeys('sshkeys', text);
-  // Return the input byte for byte if no conversion was needed.
-  return /BEGIN SSH2/.test(text) ? encodeURIComponent(keys) : encoded;
+    : { ...change, set: { ...change.set, sshkeys: normalizeSshKeysOption(sshkeys) } };
 }
 
 export const isVolumeKey = (key: string): boolean =>

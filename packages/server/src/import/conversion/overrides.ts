@@ -4,6 +4,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcStoredFields } from '@ryokan/api/schema/lxc-config.ts';
 import { qemuStoredFields } from '@ryokan/api/schema/qemu-config.ts';
 import { netModels } from '@ryokan/api/schema/qemu-net.ts';
+import { normalizeSshKeysOption } from '@ryokan/api/schema/ssh-keys.ts';
 import { maskSecret } from '@ryokan/api/secrets/secrets.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
@@ -156,7 +157,7 @@ function checkedValue(type: GuestType, key: string, text: string): string {
     throw refusal(
       msg`[conversion.invalidOverride] '${shown(key, text)}' is not a valid value for this option`,
     );
-  return text;
+  return key === 'sshkeys' ? normalizeSshKeysOption(text) : text;
 }
 
 /** Notes reach the task log, which auditors read. */

@@ -123,7 +123,7 @@ export async function authorizeTemplate(services: Services, call: Call, ostempla
 
 /** Returns the SSH public keys for the container's root user. Throws if a key is invalid. */
 function keysOf({ 'ssh-public-keys': text }: { readonly 'ssh-public-keys'?: string | undefined }) {
-  return text === undefined ? undefined : requireSshKeys('ssh-public-keys', text);
+  return text === undefined ? undefined : requireSshKeys('ssh-public-keys', text).join('\n');
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 } from './draft.ts';
 import { problemsOf } from './problems.ts';
 
-const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5${'A'.repeat(48)} me@laptop`;
+const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me@laptop';
 const ready: ContainerDraft = {
   ...emptyContainer,
   node: 'pve1',

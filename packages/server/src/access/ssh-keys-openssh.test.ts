@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
+import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { requireUsableSshKeys } from './ssh-key-check.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-keys-'));
 const read = (name: string) => readFileSync(join(folder, name), 'utf8').trim();
@@ -24,7 +24,7 @@ function securityKey(plain: string, type: string): string {
 
 function problemOf(text: string): string | undefined {
   try {
-    requireUsableSshKeys('keys', text);
+    requireSshKeys('keys', text);
     return undefined;
   } catch (error) {
     if (!(error instanceof ParameterError)) throw error;
@@ -52,7 +52,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 test('accepts every type of key with options, comments, CRLF and a byte order mark', () => {
   const lines = keys.flatMap((key) => [key, `No-Pty,command="echo \\"a b\\", c" ${key}`]);
   expect(lines.filter((line) => !isReadByOpenSsh(line))).toEqual([]);
-  expect(requireUsableSshKeys('keys', `\ufeff# mine\r\n${lines.join('\r\n\r\n')}\r\n`)).toEqual(lines);
+  expect(requireSshKeys('keys', `\ufeff# mine\r\n${lines.join('\r\n\r\n')}\r\n`)).toEqual(lines);
 });
 
 test('reports a key as incomplete wherever it is cut', () => {
