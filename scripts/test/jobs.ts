@@ -37,7 +37,7 @@ export const controllerFiles = testFiles('test/integration/containers', 'limits 
 /** Debian 13 has no network, so it cannot run the tests that download programs or build a second system. */
 export const downloadingCode: readonly string[] = [
   ...helpers('debian13/layers', 'import/pve-ssh', 'metrics/receivers', 'network/acme-servers'),
-  ...helpers('node/ntfy', 'vmware/vcsim'),
+  ...helpers('node/ntfy', 'vm/cloud-init-renderers', 'vmware/vcsim'),
   'test/integration/backup/datastore-peer.test.ts',
 ];
 

@@ -267,13 +267,13 @@ open(sys.argv[2] + '/written', 'w')`;
     await source.admin.call('PUT', `${vm(source, 102)}/cloudinit`);
     const metaData = (lab: ContainerLab, vmid: number) =>
       lab.admin.get<string>(`${vm(lab, vmid)}/cloudinit/dump`, { type: 'meta' });
-    const original = await metaData(source, 102);
+    const [original = ''] = (await metaData(source, 102)).split('\n');
     await runImport('cutover', 102, { 'vmid-map': '102=152' });
     expect(await configOf(target, 152)).toMatchObject({ onboot: 1, 'ci-instance': expect.any(String) });
     await target.admin.call('PUT', `${vm(target, 152)}/cloudinit`);
     expect((await readFile(await diskOf(target, 152, 'ide2'))).includes(original)).toBe(true);
     await target.admin.call('PUT', `${vm(target, 152)}/config`, { ciuser: 'admin' });
-    expect(await metaData(target, 152)).not.toBe(original);
+    expect(await metaData(target, 152)).not.toContain(original);
   });
 
   test('rehearses a VM while it runs, moves it on top of that copy, and reverts it', async () => {

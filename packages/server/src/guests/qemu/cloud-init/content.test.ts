@@ -75,6 +75,12 @@ config:
       - 'example.org'
 `;
 
+/** The guest also gets the DNS settings in the static subnet, which is not part of the instance ID. */
+const webNetworkForGuest = webNetwork.replace(
+  '      - type: static6',
+  "        dns_nameservers: ['198.51.100.1', '198.51.100.2']\n        dns_search: ['example.org']\n$&",
+);
+
 describe('nocloud', () => {
   it('generates user data, a version 1 network config and an instance ID that hashes both', () => {
     const { label, files } = cloudInitContent(settings(web));
@@ -84,8 +90,8 @@ describe('nocloud', () => {
       .digest('hex');
     expect(files).toEqual({
       'user-data': webUser,
-      'network-config': webNetwork,
-      'meta-data': `instance-id: ${id}\n`,
+      'network-config': webNetworkForGuest,
+      'meta-data': `instance-id: ${id}\nlocal-hostname: web.example.org\n`,
       'vendor-data': '',
     });
   });
@@ -101,6 +107,25 @@ describe('nocloud', () => {
     );
   });
 
+  it("omits the node's DNS settings with DHCP, which does not change the instance ID", () => {
+    const config = { name: 'vm100', ciuser: 'admin', net0: 'virtio=BC:24:11:00:00:01', ipconfig0: 'ip=dhcp' };
+    const { files } = cloudInitContent(
+      cloudInitSettings(100, config, { servers: ['192.0.2.53'], search: ['old.example'] }),
+    );
+    expect(files['network-config']).not.toContain('nameserver');
+    // Proxmox VE 9.2 computes this ID.
+    expect(files['meta-data']).toContain('instance-id: 2a4d7181103e02000b7744c58c9281bfc86e8e58\n');
+  });
+
+  it("keeps the node's DNS settings if another device has a static gateway", () => {
+    const { nameserver: _nameserver, ...config } = web;
+    expect(filesOf(config)['network-config']).toContain("- '192.0.2.1'");
+  });
+
+  it('leaves the host name to a snippet with user data', () => {
+    expect(cloudInitContent(settings(web), { user: 'mine' }).files['meta-data']).not.toContain('hostname');
+  });
+
   it('changes the instance ID when an IP address changes', () => {
     const other = { ...web, ipconfig0: 'ip=192.0.2.6/23' };
     expect(filesOf(other)['meta-data']).not.toBe(filesOf(web)['meta-data']);
@@ -111,7 +136,7 @@ describe('nocloud', () => {
     expect(files).toMatchObject({
       'user-data': 'mine',
       'vendor-data': 'theirs',
-      'network-config': webNetwork,
+      'network-config': webNetworkForGuest,
     });
     expect(() => cloudInitContent(settings(web), { user: 'x'.repeat(3 * 1024 * 1024) })).toThrow(/3 MiB/);
   });
@@ -184,7 +209,7 @@ ${mac1}`;
       'openstack/latest/user_data': webUser,
       'openstack/content/0000': network(mac('01'), mac('02')),
       'openstack/latest/network_data.json': expect.any(String),
-      'openstack/latest/meta_data.json': `{\n     "uuid": "${id}",\n     "network_config": { "content_path": "/content/0000" }\n}\n`,
+      'openstack/latest/meta_data.json': `{\n     "uuid": "${id}",\n     "hostname": "web.example.org",\n     "network_config": { "content_path": "/content/0000" }\n}\n`,
     });
   });
 
@@ -288,7 +313,7 @@ NETWORK=YES
 it('masks the password in dumps, and its hash in the instance ID', () => {
   expect(dumpCloudInit(settings(web), 'user', false)).toContain('password: **********\n');
   expect(dumpCloudInit(settings(web), 'user', true)).toBe(webUser);
-  expect(dumpCloudInit(settings(web), 'network', false)).toBe(webNetwork);
+  expect(dumpCloudInit(settings(web), 'network', false)).toBe(webNetworkForGuest);
   expect(dumpCloudInit(settings(web), 'meta', true)).toBe(filesOf(web)['meta-data']);
   expect(dumpCloudInit(settings(web), 'meta', false)).not.toBe(filesOf(web)['meta-data']);
 });

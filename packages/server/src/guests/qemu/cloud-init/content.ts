@@ -10,6 +10,7 @@ import { networkV1 } from './network-v1.ts';
 import { contextScript } from './open-nebula.ts';
 import type { CloudInitSettings } from './settings.ts';
 import { userData } from './user-data.ts';
+import { yamlScalar } from './yaml.ts';
 
 export interface CloudInitContent {
   /** File system label that the guest uses to find the image. */
@@ -51,7 +52,7 @@ function contentOf(settings: CloudInitSettings, custom: CustomFiles): CloudInitC
   }
   const user = custom.user ?? userData(settings);
   const network = custom.network ?? networkConfig(settings);
-  const meta = custom.meta ?? metaData(settings, instanceId(settings, custom));
+  const meta = custom.meta ?? metaData(settings, instanceId(settings, custom), custom.user === undefined);
   const vendor = custom.vendor ?? '';
   if (settings.type === 'nocloud') {
     const files = { 'user-data': user, 'network-config': network, 'meta-data': meta, 'vendor-data': vendor };
@@ -86,7 +87,7 @@ function asJson(file: FileContent): FileContent {
 }
 
 function networkConfig(settings: CloudInitSettings): string {
-  return settings.type === 'nocloud' ? networkV1(settings) : networkInterfaces(settings, true);
+  return settings.type === 'nocloud' ? networkV1(settings, true) : networkInterfaces(settings, true);
 }
 
 /**
@@ -115,10 +116,17 @@ function instanceId(settings: CloudInitSettings, custom: CustomFiles): string {
   return settings.keptInstance?.replaces === computed ? settings.keptInstance.id : computed;
 }
 
-function metaData(settings: CloudInitSettings, id: string): string {
-  if (settings.type === 'nocloud') return `instance-id: ${id}\n`;
-  if (settings.windows) return windowsMetaData(settings, id);
-  return `{\n     "uuid": "${id}",\n     "network_config": { "content_path": "/content/0000" }\n}\n`;
+/**
+ * Before the network starts, cloud-init takes the host name only from this file. Without it, the first DHCP request has the
+ * name of the image. `withName` is false if a snippet replaces the user data, and so decides about the name.
+ */
+function metaData(settings: CloudInitSettings, id: string, withName: boolean): string {
+  const { type, windows, fqdn } = settings;
+  if (type === 'nocloud')
+    return `instance-id: ${id}\n${withName ? `local-hostname: ${yamlScalar(fqdn)}\n` : ''}`;
+  if (windows) return windowsMetaData(settings, id);
+  const name = withName ? `     "hostname": ${JSON.stringify(fqdn)},\n` : '';
+  return `{\n     "uuid": "${id}",\n${name}     "network_config": { "content_path": "/content/0000" }\n}\n`;
 }
 
 /** cloudbase-init reads the password and SSH keys from the metadata. */
@@ -144,5 +152,5 @@ export function dumpCloudInit(settings: CloudInitSettings, type: DumpType, secre
   if (type === 'user') return userData(shown);
   if (type === 'network') return networkConfig(settings);
   // The instance ID is a hash of the user data, against which a reader could test guesses of the password.
-  return metaData(shown, instanceId(shown, {}));
+  return metaData(shown, instanceId(shown, {}), true);
 }

@@ -4,9 +4,21 @@ import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr } from '
 /** Wraps a string in YAML single quotes. Addresses and domains never contain a quote themselves. */
 const quoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
-/** Renders the config exactly as Proxmox VE does. See `userData` for the reason. */
-export function networkV1({ netDevices, dns }: CloudInitSettings): string {
-  const lines = ['version: 1', 'config:', ...netDevices.flatMap(netDeviceLines)];
+/**
+ * Renders the config exactly as Proxmox VE does. See `userData` for the reason.
+ *
+ * `withSubnetDns` repeats the DNS settings in the subnets, because the NetworkManager renderer of cloud-init 22 ignores
+ * the global ones. The netplan renderer applies neither to a device with DHCP. Version 2 of the format would solve that, but
+ * loses them with NetworkManager in cloud-init 23.4 and with ifupdown in 26.2.
+ */
+export function networkV1({ netDevices, dns }: CloudInitSettings, withSubnetDns = false): string {
+  const isStatic = ({ ip, ip6 }: CloudInitNetDevice) => `${ip}${ip6}`.includes('/');
+  const getsDns = (device: CloudInitNetDevice) =>
+    withSubnetDns && (isStatic(device) || !netDevices.some(isStatic));
+  const devices = netDevices.flatMap((device) =>
+    netDeviceLines(device, getsDns(device) ? subnetDns(dns) : []),
+  );
+  const lines = ['version: 1', 'config:', ...devices];
   if (dns.servers.length > 0 || dns.search.length > 0) {
     lines.push('    - type: nameserver');
     // cloud-init ignores the whole entry if the `address` key is missing.
@@ -18,8 +30,15 @@ export function networkV1({ netDevices, dns }: CloudInitSettings): string {
   return `${lines.join('\n')}\n`;
 }
 
-function netDeviceLines(netDevice: CloudInitNetDevice): string[] {
-  const subnets = [...subnet4(netDevice), ...subnet6(netDevice)];
+const subnetDns = ({ servers, search }: CloudInitSettings['dns']): string[] =>
+  Object.entries({ dns_nameservers: servers, dns_search: search })
+    .filter(([, values]) => values.length > 0)
+    .map(([key, values]) => `  ${key}: [${values.map(quoted).join(', ')}]`);
+
+function netDeviceLines(netDevice: CloudInitNetDevice, dns: readonly string[]): string[] {
+  const families = [subnet4(netDevice), subnet6(netDevice)];
+  families.find(([type]) => type !== undefined && type !== '- type: manual')?.push(...dns);
+  const subnets = families.flat();
   return [
     '    - type: physical',
     `      name: eth${netDevice.index}`,

@@ -57,7 +57,7 @@ export interface CloudInitSettings {
 
 /**
  * Builds the settings from a VM config. `node` holds the node's DNS settings, which apply unless the config
- * overrides them. `listed` holds those in its /etc/resolv.conf.
+ * or DHCP overrides them. `listed` holds those in its /etc/resolv.conf.
  */
 export function cloudInitSettings(
   vmid: number,
@@ -72,6 +72,9 @@ export function cloudInitSettings(
   const windows = /^w/.test(config.ostype ?? '');
   const { ciuser, cipassword } = config;
   const [id, replaces] = config['ci-instance']?.split(':') ?? [];
+  const devices = netDevices(config);
+  // With Red Hat's renderers, any listed server takes precedence over those of DHCP. Windows lists them per static address.
+  const usesDhcp = !windows && config.nameserver === undefined && getsDnsByDhcp(devices);
   return {
     type: config.citype ?? (windows ? 'configdrive2' : 'nocloud'),
     windows,
@@ -83,11 +86,18 @@ export function cloudInitSettings(
       : {}),
     sshKeys: sshKeys(config.sshkeys),
     upgrade: config.ciupgrade ?? true,
-    dns: withOverrides(node),
+    dns: withOverrides(usesDhcp ? { servers: [], search: [] } : node),
     instanceDns: withOverrides(listed),
     ...(id && replaces ? { keptInstance: { id, replaces } } : {}),
-    netDevices: netDevices(config),
+    netDevices: devices,
   };
+}
+
+/** A device with a static gateway is the guest's way out, and a DHCP server on another network may name no DNS server. */
+function getsDnsByDhcp(devices: readonly CloudInitNetDevice[]): boolean {
+  if (devices.some(({ gateway }) => gateway !== undefined)) return false;
+  if (devices.some(({ ip }) => ip === 'dhcp')) return true;
+  return devices.some(({ ip6 }) => ip6 === 'dhcp') && !devices.some(({ gateway6 }) => gateway6 !== undefined);
 }
 
 function hostNames(name: string, searchdomain: string | undefined): { hostname: string; fqdn: string } {
