@@ -216,6 +216,16 @@ describe('adoption in place', () => {
     expect(configOf(200).properties.ide0).toBe('old-local:200/vm-200-cloudinit.qcow2,media=cdrom');
   });
 
+  test('keeps the instance ID on the cloud-init drive', async () => {
+    const [drive, id] = ['100/vm-100-cloudinit.raw', 'a'.repeat(40)];
+    await oldHost({ [vmPath]: `${vm}ide0: local:${drive},media=cdrom\n` });
+    await writeFile(join(root, 'meta-data'), `instance-id: ${id}\n`);
+    const image = await createOldImage(root, drive);
+    await run('xorriso', ['-as', 'mkisofs', '-quiet', '-R', '-o', image, join(root, 'meta-data')]);
+    await adopt({ 'vmid-map': ['100=200'] });
+    expect(configOf(200).properties['ci-instance']).toMatch(`${id}:`);
+  });
+
   test('replaces a lost cloud-init drive on the storage of the disk', async () => {
     await oldHost({ [vmPath]: `${vm}ide0: gone:vm-100-cloudinit,media=cdrom\n` });
     await adopt({ 'vmid-map': ['100=200'] });

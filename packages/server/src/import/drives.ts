@@ -1,10 +1,12 @@
 /** Maps the controllers, disks and CD drives of an OVF descriptor to VM bus slots. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDiskImageName, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isRawDiskName } from '../storage/images/untrusted-image.ts';
 import type { BootNeeds } from '../storage/sources/import/boot-sectors.ts';
+import { enterpriseLinuxVersion } from './os-types.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';
 import type { RecognizedDisk } from './recognized.ts';
 import type { Warnings } from './warnings.ts';
@@ -38,7 +40,9 @@ export function placeDrives(
   const controllers = controllersOf(machine.items, windows, warnings);
   const scsihw = scsiModel(machine, controllers);
   // QEMU's LSI and MegaRAID controllers are not the models that VMware emulates, so Windows does not boot from them.
-  const needsSata = efi ? !uefiBootsFrom(scsihw) : windows && ['lsi', 'megasas'].includes(scsihw);
+  // Red Hat's family has had no driver for that LSI controller since version 7.
+  const lacksDriver = windows || (enterpriseLinuxVersion(machine.os) ?? 0) >= 7;
+  const needsSata = efi ? !uefiBootsFrom(scsihw) : lacksDriver && ['lsi', 'megasas'].includes(scsihw);
   let movedToSata = false;
   const taken = new Set<string>();
   const disks: Record<string, RecognizedDisk> = {};

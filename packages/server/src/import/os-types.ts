@@ -16,6 +16,8 @@ export interface OsHints {
   readonly cim?: number | undefined;
   /** Human-readable name, such as `Microsoft Windows Server 2019 (64-bit)`. */
   readonly description?: string | undefined;
+  /** The name that the guest itself has reported to VMware, such as `Rocky Linux 10.0 (Red Quartz)`. */
+  readonly reported?: string | undefined;
 }
 
 /** Patterns matched against the lowercased hint with spaces and punctuation removed. The first match wins. */
@@ -62,7 +64,7 @@ function range(first: number, last: number): number[] {
 
 /** Returns the `ostype` for the hints, or undefined if no hint is recognized. */
 export function recognizeOs(hints: OsHints): OsType | undefined {
-  for (const text of [hints.vmware, hints.virtualBox, hints.description]) {
+  for (const text of [hints.vmware, hints.virtualBox, hints.description, hints.reported]) {
     const plain = text?.toLowerCase().replace(/[^a-z0-9]/g, '');
     // Skip BSDs and similar systems, whose names could otherwise match a Linux pattern.
     if (plain === undefined || plain === '' || /bsd|darwin|macos|dos$|os2|netware/.test(plain)) continue;
@@ -72,4 +74,22 @@ export function recognizeOs(hints: OsHints): OsType | undefined {
   const { cim } = hints;
   if (cim === undefined) return undefined;
   return (Object.keys(byCim) as OsType[]).find((type) => byCim[type]?.includes(cim));
+}
+
+const enterpriseLinux =
+  /(?:rhel|red ?hat(?: enterprise linux)?|centos(?: stream)?|rocky|alma|oracle)(?: ?linux)?(?: server| kitten)?(?: release)?[ _-]?(\d{1,2})(?!\d)/i;
+
+/** Returns the major version of Red Hat Enterprise Linux or one of its rebuilds, or undefined for any other system. */
+export function enterpriseLinuxVersion({
+  reported,
+  vmware,
+  virtualBox,
+  description,
+}: OsHints): number | undefined {
+  // VMware's identifiers have no version for some rebuilds, and older hosts offer none for a new release.
+  const versions = (reported ? [reported] : [vmware, virtualBox, description])
+    .map((text) => Number(enterpriseLinux.exec(text ?? '')?.[1]))
+    // In `centos64Guest` and `RedHat_64`, the number is the word size.
+    .filter((version) => version < 32);
+  return versions.length > 0 ? Math.max(...versions) : undefined;
 }

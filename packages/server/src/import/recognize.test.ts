@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { recognizeOs } from './os-types.ts';
+import { enterpriseLinuxVersion, recognizeOs } from './os-types.ts';
 import { parseOvf, unitBytes } from './ovf.ts';
 import { recognizeMachine } from './recognize.ts';
 
@@ -203,4 +203,27 @@ it.each([
     ].join(''),
   );
   expect(machine.config.boot).toBe(`order=${key}`);
+});
+
+it.each([
+  [{ vmware: 'rhel10_64Guest' }, 10],
+  [{ vmware: 'oracleLinux10_64Guest' }, 10],
+  [{ vmware: 'centos64Guest' }, undefined],
+  [{ vmware: 'rhel9_64Guest', description: 'AlmaLinux Kitten 10' }, 10],
+  [{ virtualBox: 'RedHat10_64' }, 10],
+  [{ virtualBox: 'RedHat_64' }, undefined],
+  [{ description: 'Red Hat Enterprise Linux 8 (64-bit)' }, 8],
+  [{ description: 'Oracle Linux Server 10.0' }, 10],
+  [{ description: 'Oracle Solaris 10 (64-bit)' }, undefined],
+])('reads the version of Enterprise Linux from %j', (hints, version) => {
+  expect(enterpriseLinuxVersion(hints)).toBe(version);
+});
+
+it('gives RHEL 10 a CPU model and a disk controller from which it boots', () => {
+  const hardware =
+    item({ ResourceType: 6, InstanceID: 1, ResourceSubType: 'lsilogic' }) +
+    item({ ResourceType: 17, InstanceID: 2, Parent: 1, HostResource: 'ovf:/disk/d' });
+  const machine = parseOvf(envelope('<DiskSection><Disk diskId="d" capacity="1"/></DiskSection>', hardware));
+  const { config, disks } = recognizeMachine({ ...machine, os: { vmware: 'rhel10_64Guest' } });
+  expect([config.cpu, Object.keys(disks)]).toEqual(['x86-64-v3', ['sata0']]);
 });

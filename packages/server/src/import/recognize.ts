@@ -1,7 +1,7 @@
 /** Converts a parsed OVF descriptor to a VM config, with warnings for anything that cannot be imported. */
 import { placeDrives } from './drives.ts';
 import { interfaceNamesOf, netsOf } from './nets.ts';
-import { recognizeOs } from './os-types.ts';
+import { enterpriseLinuxVersion, recognizeOs } from './os-types.ts';
 import { itemType, type OvfItem, type OvfMachine, unitBytes } from './ovf.ts';
 import type { RecognizedMachine } from './recognized.ts';
 import { Warnings } from './warnings.ts';
@@ -111,7 +111,9 @@ function osOf({ os }: OvfMachine, warnings: Warnings): Record<string, string> {
     if (!/^other(guest)?(_?64)?(guest)?$/i.test(osHint) && osHint !== '')
       warnings.add('os-unknown', 'ostype', osHint);
   }
-  return { ostype: ostype ?? 'other' };
+  // These systems do not boot on the default CPU model. The disks may be compressed or encrypted, and so not tell.
+  const needsCpuV3 = (enterpriseLinuxVersion(os) ?? 0) >= 10;
+  return { ostype: ostype ?? 'other', ...(needsCpuV3 ? { cpu: 'x86-64-v3' } : {}) };
 }
 
 interface Firmware {

@@ -3,6 +3,7 @@
  * never registers a locked, incomplete guest. A disk is set aside before its storage is added, and stays so until a
  * guest refers to it. After a failure, the same request continues the work.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -21,9 +22,11 @@ import { watchSeconds, writeStamp } from '../../storage/deletion/disk-activity.t
 import { type SetAsideRecord, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { withInstanceId } from '../assistant/cloud-init.ts';
 import { grantBindMounts } from '../conversion/host-resources.ts';
 import { convertOldConfig } from './convert-config.ts';
 import { assertAdoptable, imagePath, inUseError } from './disk-checks.ts';
+import { adoptedInstanceId } from './instance-id.ts';
 import { oldGuests } from './old-guests.ts';
 import { assertHostsSilent } from './old-hosts.ts';
 import type { FoundStorage } from './old-storages.ts';
@@ -165,9 +168,11 @@ async function adoptGuest(
   const volids = new Map(volumes.map(({ oldVolid, volid }) => [oldVolid, renamed.get(volid) ?? volid]));
   const { file } = await convertOldConfig(services, old, volids);
   await grantBindMounts(services, old.type, file.properties, task.user);
+  const instanceId = await adoptedInstanceId(services, file, task);
+  const complete = await withCloudInitDrive(services, guest, file.properties, task);
   const properties = withAdoptedUid(
     store,
-    await withCloudInitDrive(services, guest, file.properties, task),
+    await withInstanceId({ services, task, vmid }, complete, instanceId),
     identityOf(file.properties).uid,
   );
   const text = serializeConfigFile({ ...file, properties }, old.type);

@@ -48,7 +48,8 @@ function adaptLoader(findings: Findings, { hasFallback, loaders }: EfiFacts): vo
 function adaptLinux(findings: Findings, system: SystemFacts): void {
   const { config, overridden } = findings;
   adaptInterfaces(findings, system);
-  if (system.needsCpuV3 && !overridden.includes('cpu') && (config.cpu ?? defaultCpu) === defaultCpu) {
+  const isDefault = [defaultCpu, 'x86-64-v3'].includes(config.cpu ?? defaultCpu);
+  if (system.needsCpuV3 && !overridden.includes('cpu') && isDefault) {
     config.cpu = 'x86-64-v3';
     findings.inform(
       'cpu',

@@ -26,7 +26,7 @@ async function isoOf(...files: string[]): Promise<Buffer> {
   }
 }
 
-async function read(content: Buffer | RyokanError, lines = '') {
+async function read(content: Buffer | RyokanError, lines = '', hasDns = false) {
   const openDisk = async () => {
     if (!Buffer.isBuffer(content)) throw content;
     async function* pieces() {
@@ -36,7 +36,17 @@ async function read(content: Buffer | RyokanError, lines = '') {
   };
   const file = parseConfigFile(`ide2: lvm:vm-100-cloudinit,media=cdrom\n${lines}`, '100.conf');
   const notes: SourceNote[] = [];
-  const instance = await readCloudInitInstance({ openDisk }, 'pve', file, notes);
+  const hostDns = async () => {
+    if (!hasDns) throw new RyokanError('failed', 'no permission');
+    return { servers: ['192.0.2.53'], search: ['old.example'] };
+  };
+  const instance = await readCloudInitInstance(
+    { openDisk },
+    'pve',
+    file,
+    { vmid: 100, snippets: [], hostDns },
+    notes,
+  );
   return { instance, notes: notes.map(({ level, key }) => `${level} ${key}`) };
 }
 
@@ -67,7 +77,18 @@ test('returns the options from which the drive was generated', async () => {
   });
 });
 
-test('warns if the drive is empty, ambiguous or unreadable', async () => {
+test('computes the ID with the DNS settings of the old host if the drive cannot be read', async () => {
+  const lines = 'name: vm100\nciuser: admin\nnet0: virtio=BC:24:11:00:00:01\nipconfig0: ip=dhcp\n';
+  expect(await read(new RyokanError('failed', 'gone'), lines, true)).toMatchObject({
+    instance: { id: '2a4d7181103e02000b7744c58c9281bfc86e8e58' },
+    notes: [],
+  });
+  expect((await read(Buffer.alloc(0), `${lines}cicustom: user=local:snippets/a\n`, true)).notes).toEqual([
+    'warning ide2',
+  ]);
+});
+
+test('warns if the drive is empty, ambiguous or unreadable, and the ID cannot be computed', async () => {
   for (const content of [
     Buffer.alloc(2 ** 16),
     await isoOf(noCloud, other),

@@ -1,10 +1,12 @@
 /** Describes a guest of Proxmox VE for the plan. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, asSentence, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { isUnprivileged } from '../../guests/lxc/ids.ts';
+import type { NameService } from '../../host/net/resolv-conf.ts';
 import { printable } from '../../util/text/printable.ts';
 import type { GuestDescription, SourceNote, SourceVolume } from '../assistant/source.ts';
 import { readCloudInitInstance } from './cloud-init.ts';
@@ -40,7 +42,8 @@ export async function describeGuest(
     notes.push({ level: 'info', message: noLiveViewText });
 
   const snippets = await readSnippets(reader, guest.host, config, notes);
-  const cloudInit = await readCloudInitInstance(reader, guest.host, file, notes);
+  const sources = { vmid: Number(guest.id), snippets, hostDns: () => hostDns(api, guest.host) };
+  const cloudInit = await readCloudInitInstance(reader, guest.host, file, sources, notes);
 
   const rules = await reader.clusterFile(`firewall/${guest.id}.fw`);
   const firewall = rules
@@ -56,6 +59,22 @@ export async function describeGuest(
   const name = config.name ?? config.hostname ?? guest.name;
   const content = { config, volumes, nics, snippets, cloudInit, firewall: firewall?.text };
   return { ...guest, name, power, size, ...content, notes };
+}
+
+const optionalText = Type.Optional(Type.String());
+const dnsSchema = Type.Object({
+  search: optionalText,
+  dns1: optionalText,
+  dns2: optionalText,
+  dns3: optionalText,
+});
+
+async function hostDns(api: PveCluster['api'], host: string): Promise<NameService> {
+  const { search = '', dns1, dns2, dns3 } = await api.get(dnsSchema, `/nodes/${host}/dns`);
+  return {
+    servers: [dns1, dns2, dns3].flatMap((server) => server || []),
+    search: search.split(/\s+/).filter(Boolean),
+  };
 }
 
 export function describeVolume(

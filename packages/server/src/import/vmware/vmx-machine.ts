@@ -21,7 +21,7 @@ export function recognizeVmx(
   const name = vmx.get('displayname');
   const machine = recognizeMachine({
     name: name?.slice(0, 256),
-    os: { vmware: vmx.get('guestos')?.slice(0, 256) },
+    os: { vmware: vmx.get('guestos')?.slice(0, 256), reported: reportedSystem(vmx) },
     items: itemsOf(vmx, portGroups),
     settings: new Map([
       ['firmware', efi ? 'efi' : 'bios'],
@@ -59,6 +59,12 @@ export function recognizeVmx(
     drives,
     warnings: warnings.all,
   };
+}
+
+/** VMware Tools stores the guest's own description, under a key that depends on the version of the host. */
+function reportedSystem(vmx: Dictionary): string | undefined {
+  const data = vmx.get('guestinfo.detailed.data') ?? vmx.get('guestos.detailed.data') ?? '';
+  return /\bprettyName='([^']{1,256})'/.exec(data)?.[1];
 }
 
 function attachDrives(vmx: Dictionary, efi: boolean, ostype: string, warnings: Warnings) {

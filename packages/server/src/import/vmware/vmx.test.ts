@@ -177,3 +177,23 @@ test('reads only the snapshot of a VM in a directory while VMware has locked it'
   await expect(read(false)).rejects.toThrow('not shut down');
   await expect(source.describe(`./${id}`)).rejects.toThrow('does not exist');
 });
+
+test.each([
+  [{ guestOS: 'rhel10-64' }, 'x86-64-v3'],
+  [{ guestOS: 'rhel9-64' }, 'x86-64-v2-AES'],
+  [{ guestOS: 'centos-64' }, 'x86-64-v2-AES'],
+  [
+    {
+      guestOS: 'rockylinux-64',
+      'guestInfo.detailed.data': "bitness='64' prettyName='Rocky Linux 10.0 (Red Quartz)'",
+    },
+    'x86-64-v3',
+  ],
+  [{ guestOS: 'other-64', 'guestOS.detailed.data': "prettyName='CentOS Stream 10 (Coughlan)'" }, 'x86-64-v3'],
+  [
+    { guestOS: 'rhel10-64', 'guestInfo.detailed.data': "prettyName='Debian GNU/Linux 10 (buster)'" },
+    'x86-64-v2-AES',
+  ],
+])('takes the CPU model for %j from the description alone', async (settings, cpu) => {
+  expect((await described(vmxText(settings))).config).toMatchObject({ ostype: 'l26', cpu });
+});

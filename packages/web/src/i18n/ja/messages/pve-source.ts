@@ -2,7 +2,6 @@
 export const pveSource = {
   'pveSource.instanceUnread':
     'インスタンス ID を読み取れないため、cloud-init が SSH ホスト鍵を再生成することがあります。原因: {0}',
-  'pveSource.noInstanceId': 'cloud-init ドライブにインスタンス ID がありません。',
   'pveSource.enlarged': '圧縮なしでもファイルが収まるよう、ボリュームを {0} GiB にします。',
   'pveSource.firewallCopied':
     'データセンターの次のセキュリティグループ、エイリアス、IP セットは、ゲスト自身のファイアウォールに取り込まれます: {0}',
