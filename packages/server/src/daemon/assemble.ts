@@ -96,7 +96,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   });
   const ha = createHighAvailability(core.services, {
     load: () => loadOf(live.resources.list()),
-    onStates: (states) => live.resources.setHaStates(states),
+    onStates: (states, nodeStates) => live.resources.setHaStates(states, nodeStates),
     onFreeze: (freeze) => live.resources.setFreeze(freeze),
     isOnline: (node) => peers.isOnline(node),
     hasQuorum: () => quorum.hadQuorum,

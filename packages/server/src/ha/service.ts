@@ -33,7 +33,7 @@ export interface HighAvailability {
 export interface HaSources {
   readonly load: () => Load;
   /** Receives the displayed state of each HA guest by VMID, initially and after every change. */
-  readonly onStates: (states: ReadonlyMap<number, string>) => void;
+  readonly onStates: (states: ReadonlyMap<number, string>, nodeStates: ReadonlyMap<string, string>) => void;
   /** Receives the current or last freeze of this node's guests, initially and after every change. */
   readonly onFreeze: (freeze: Freeze) => void;
   /** Returns true if the given node is reachable. */
@@ -103,6 +103,7 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
           shownState(service, manager, nodes, env.hasStandbyMark(service.sid)),
         ]),
       ),
+      new Map(Object.entries(manager?.node_status ?? {})),
     );
   };
   return {

@@ -4,6 +4,7 @@
  * changes.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
@@ -19,6 +20,7 @@ import type { Sampler } from '../metrics/sampler.ts';
 import type { StorageSummary } from '../storage/core/manager.ts';
 import type { EventHub } from './events.ts';
 import type { OfflineReason } from './offline-reason.ts';
+import { withPoolUsage } from './pool-usage.ts';
 import type { ResourceRow } from './resource-row.ts';
 
 export type ResourceFilter = 'vm' | 'storage' | 'node' | 'sdn';
@@ -61,6 +63,8 @@ export class ResourceTable {
 
   /** HA state by VMID, for guests managed by HA. */
   private haStates: ReadonlyMap<number, string> = new Map();
+  /** The HA manager's state of each node, such as `maintenance`. */
+  private nodeHaStates: ReadonlyMap<string, string> = new Map();
 
   /** The current or last freeze by HA, for each local guest that it concerns. */
   private freezes: ReadonlyMap<number, Freeze> = new Map();
@@ -156,7 +160,11 @@ export class ResourceTable {
   }
 
   private envelope(rows: readonly ResourceRow[]): Buffer {
-    return Buffer.from(`{"data":[${rows.map((row) => this.text(row)).join(',')}]}`);
+    const texts = withPoolUsage(rows).map((row) => {
+      const hastate = row.type === 'node' ? this.nodeHaStates.get(row.node ?? '') : undefined;
+      return this.text(hastate === undefined ? row : { ...row, hastate });
+    });
+    return Buffer.from(`{"data":[${texts.join(',')}]}`);
   }
 
   private text(row: ResourceRow): string {
@@ -217,7 +225,12 @@ export class ResourceTable {
     }
   }
 
-  setHaStates(states: ReadonlyMap<number, string>): void {
+  setHaStates(
+    states: ReadonlyMap<number, string>,
+    nodeStates: ReadonlyMap<string, string> = new Map(),
+  ): void {
+    if (!isDeepStrictEqual(nodeStates, this.nodeHaStates)) this.cachedResponses.clear();
+    this.nodeHaStates = nodeStates;
     const before = this.haStates;
     this.haStates = states;
     for (const vmid of new Set([...before.keys(), ...states.keys()]))

@@ -60,6 +60,11 @@ const status = {
       description: 'Traffic by tap device. A list has it only with full.',
     }),
   ),
+  blockstat: Optional(
+    Type.Record(Type.String(), Type.Record(Type.String(), Type.Number()), {
+      description: 'Counters of QEMU by drive, such as rd_bytes. A list has them only with full.',
+    }),
+  ),
   'running-machine': Optional(Type.String()),
   'running-qemu': Optional(Type.String()),
   serial: Optional(Bit()),

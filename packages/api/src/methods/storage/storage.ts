@@ -157,6 +157,11 @@ export const nodeStorageList = defineMethod({
       ...state,
       used_fraction: Optional(Type.Number({ description: '0..1' })),
       formats: Optional(Type.Object({ default: Type.String(), supported: Type.Array(Type.String()) })),
+      format: Optional(
+        Type.Array(Type.Union([Type.Record(Type.String(), Bit()), Type.String()]), {
+          description: 'The older form of formats: the set of supported formats, followed by the default.',
+        }),
+      ),
       select_existing: Optional(Bit('Guests can only use existing volumes.')),
     }),
   ),
@@ -245,6 +250,7 @@ export const volumeList = defineMethod({
       vtype: Optional(
         Type.String({ description: 'Like content, but vm-vol, vm-state or ct-vol for a volume of a guest.' }),
       ),
+      subtype: Optional(Enum(['qemu', 'lxc', 'unknown'], { description: 'Guest type of a backup.' })),
       format: Type.String(),
       size: Bytes('Virtual size of an image, or size of the file.'),
       used: Optional(Bytes('Used space.')),

@@ -11,6 +11,7 @@ import { loadLocalGuest } from '../../guests/guest.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { deduplicatedLine } from '../core/monitored-lines.ts';
 import { addStandbyBlobs } from '../core/standby-blobs.ts';
 import { archiveContainer } from './archive-container.ts';
 import type { ArchiveContainerOptions } from './archive-options.ts';
@@ -37,6 +38,7 @@ export async function storeContainer(
   task: TaskContext,
 ): Promise<void> {
   const { vmid } = backup;
+  const begin = performance.now();
   for (const { name, text } of containerDocuments(services, vmid, options.omitted, options.origin))
     await backup.addBlob(name === 'pct.fw' ? 'fw.conf' : name, Buffer.from(text));
   await addStandbyBlobs(services.store, backup);
@@ -110,4 +112,6 @@ export async function storeContainer(
   task.log(
     msg`[backup.filesStored] files: ${readableSize(files.taken)}, ${readableSize(files.stored + names.stored)} stored`,
   );
+  const read = Math.max(0, files.taken - changes.unchanged);
+  task.log(deduplicatedLine(rootArchive, { read, total: files.taken, stored: files.stored }, begin));
 }

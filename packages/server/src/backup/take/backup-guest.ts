@@ -16,12 +16,12 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { disksLeftOut } from '../check/covered-disks.ts';
 import { type GuestResult, leftOutText } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
+import { finishLines, startLines } from '../core/monitored-lines.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { WriteRequest } from '../core/strategy.ts';
 import { assertEncryptable } from '../keep/encryption.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { CreatedBackup } from './destination/destination.ts';
-import { padTwoDigits } from './destination/write-archive.ts';
 import { whileLocked } from './guest-lock.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
 import { type HookGuest, pauseHooks } from './hook.ts';
@@ -45,7 +45,7 @@ export async function backupGuest(
   const name = properties[backupStrategies[type].nameKey] ?? `${label}${vmid}`;
   let facts: HookGuest = { type, vmid, name, mode: settings.mode };
   const warnOfFailure = (error: unknown) => log.warn(textOf(error));
-  log.log(msg`[backup.guestStarts] Starting Backup of ${label} ${vmid} (${type})`);
+  for (const line of startLines(vmid, type, begin)) log.log(line);
   log.log(msg`[backup.guestName] ${label} Name: ${name}`);
   let created: CreatedBackup;
   const excluded = new Set<string>();
@@ -81,7 +81,7 @@ export async function backupGuest(
       await pause.end();
     }
   } catch (error) {
-    own.line('ERROR', `Backup of ${label} ${vmid} failed - ${messageOf(error)}`);
+    own.line('ERROR', `Backup of VM ${vmid} failed - ${messageOf(error)}`);
     // A failed backup has no log next to the archives, because retention would never remove it.
     const failed = { ...facts, log: own.path };
     await hook('backup-abort', failed).catch(warnOfFailure);
@@ -90,9 +90,7 @@ export async function backupGuest(
   }
   const leftOut = disksLeftOut(type, properties, excluded);
   if (leftOut.length > 0) log.log(leftOutText(leftOut));
-  log.log(
-    msg`[backup.guestDone] Finished Backup of ${label} ${vmid} (${duration(Date.now() - begin.getTime())})`,
-  );
+  for (const line of finishLines(vmid, begin)) log.log(line);
   const { volid, size } = created;
   if (facts.log !== undefined)
     await writeFileAtomic(facts.log, own.text, { mode: 0o600 }).catch(warnOfFailure);
@@ -168,11 +166,4 @@ async function writeBackup(
       ),
     );
   });
-}
-
-function duration(milliseconds: number): string {
-  const seconds = Math.round(milliseconds / 1000);
-  return [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60]
-    .map(padTwoDigits)
-    .join(':');
 }

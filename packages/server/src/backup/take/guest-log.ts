@@ -2,6 +2,7 @@
  * The backup log of a single guest. Lines are appended to `qemu-100.log` or `lxc-101.log` during the backup,
  * and the next backup replaces the file. At the end, a copy is stored next to the backup.
  */
+
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -9,6 +10,7 @@ import type { GuestType } from '../../guests/core/guest-store.ts';
 import { ownsMachine } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { logTime } from '../core/monitored-lines.ts';
 
 const defaultFolder = '/var/log/vzdump';
 
@@ -36,7 +38,7 @@ export class GuestLog {
   }
 
   line(level: 'INFO' | 'WARN' | 'ERROR', text: AnyText): void {
-    const line = `${stamp(new Date())} ${level}: ${text}\n`;
+    const line = `${logTime(new Date())} ${level}: ${text}\n`;
     this.lines.push(line);
     this.write(() => appendFileSync(this.path, line, { mode: 0o640 }));
   }
@@ -63,7 +65,3 @@ export class GuestLog {
     } catch {}
   }
 }
-
-/** Formats a time as `2026-01-31 23:59:59` in the node's time zone. */
-const stamp = (time: Date): string =>
-  new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');

@@ -12,6 +12,7 @@ import { assertTestsPassed, testBackups, testNewest } from '../check/run-tests.t
 import { withGuestJob } from '../core/guest-job.ts';
 import type { GuestResult } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
+import { failureLines } from '../core/monitored-lines.ts';
 import { readNodeDefaults } from '../core/node-defaults.ts';
 import { defaultOptions } from '../core/options.ts';
 import { planRun, type RunPlan } from '../core/run-plan.ts';
@@ -157,15 +158,15 @@ async function backUpGuests(
 ): Promise<GuestFailure[]> {
   const { request, guests, findGuest, settings, destination } = run;
   const failures: GuestFailure[] = [];
-  const fail = (guest: string, reason: AnyText) => {
-    failures.push({ guest, reason });
-    task.log(msg`[backup.guestFailed] ERROR: Backup of ${guest} failed - ${reason}`);
+  const logFailure = (vmid: number, reason: AnyText) => {
+    for (const line of failureLines(vmid, reason)) task.log(line);
   };
   for (const id of missingGuests(services, request)) {
     if (guests.some(({ vmid }) => vmid === id)) continue;
     const problem = msg`[guest.missing] guest ${id} does not exist`;
     results.push({ vmid: id, problem, duration: 0 });
-    fail(`guest ${id}`, problem);
+    failures.push({ guest: `guest ${id}`, reason: problem });
+    logFailure(id, problem);
   }
   await destination.freeSpace?.(task, guests);
   const waiting = [...guests];
@@ -202,13 +203,18 @@ async function backUpGuests(
         // A migration or removal started just before the backup, so queue the guest again.
         triedAgain.add(selected);
         waiting.push(selected);
+        logFailure(
+          vmid,
+          msg`[backup.queuedAgain] the guest is being migrated or removed, so it is queued again`,
+        );
         continue;
       }
       const result = { vmid, duration: duration(), problem: textOf(error) };
       results.push(result);
+      logFailure(vmid, result.problem);
       if (task.signal.aborted) throw error;
       await destination.record?.(result, task);
-      fail(label, result.problem);
+      failures.push({ guest: label, reason: result.problem });
       // Otherwise the chunks of a guest that did not fit would fail all the guests after it.
       if (error instanceof RyokanError && error.code === 'no-space') await destination.freeSpace?.(task);
     }

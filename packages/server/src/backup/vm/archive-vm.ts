@@ -7,6 +7,7 @@ import { chunkSize } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import type { CompressedFile } from '../core/compress.ts';
+import { transferredLine } from '../core/monitored-lines.ts';
 import { deviceOf } from './disk-map.ts';
 import { forEachDisk } from './each-disk.ts';
 import { dataBytesByChunk, readChunks } from './read-chunks.ts';
@@ -48,11 +49,7 @@ export async function archiveVm(
     }),
   );
   await writer.finish();
-  const seconds = Math.max(0.001, (performance.now() - begin) / 1000);
-  const speed = `${readableSize(Math.round(total / seconds))}/s`;
-  task.log(
-    msg`[backup.transferred] transferred ${readableSize(total)} in ${Math.round(seconds)} seconds (${speed})`,
-  );
+  task.log(transferredLine(total, begin));
   if (zeros > 0)
     task.log(
       msg`[backup.unusedSpace] ${readableSize(zeros)} of it are unused (${Math.floor((zeros / total) * 100)}%)`,

@@ -7,6 +7,7 @@ import { chunkConcurrency, type NewBackup } from '../../storage/datastore/datast
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
+import { transferredLine } from '../core/monitored-lines.ts';
 import type { DiskIndex } from './differential/known-disks.ts';
 import { deviceOf } from './disk-map.ts';
 import { forEachDisk } from './each-disk.ts';
@@ -51,7 +52,8 @@ export async function storeVm(
   for (const { name, data } of files)
     await backup.addBlob(name === 'qemu-server.fw' ? 'fw.conf' : name, data);
   const { disks, open } = content;
-  let done = 0;
+  const begin = performance.now();
+  let [done, readBytes] = [0, 0];
   const depth = await chunkConcurrency(backup, pace.workers);
   await forEachDisk(content, { ...pace, depth, signal: task.signal }, async (disk, _number, share) => {
     await open(disk, async (client, changes, direct) => {
@@ -71,6 +73,7 @@ export async function storeVm(
       await target.finish(stored.index);
       await onIndex?.(disk.key, { index: stored.index, key: target.key });
       const { read, written } = stored;
+      readBytes += read;
       const how = base
         ? msg`[backup.changedData] changed since the last backup`
         : msg`[backup.usedData] with data`;
@@ -79,4 +82,5 @@ export async function storeVm(
       );
     });
   });
+  task.log(transferredLine(readBytes, begin));
 }

@@ -36,6 +36,7 @@ import { describeInvalidVmValues, readQemuConfig } from '../../../guests/qemu/co
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { startCommand } from '../../../guests/qemu/lifecycle/planned-start.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
+import { driveStatistics } from '../../../guests/qemu/monitor/drive-statistics.ts';
 import { screenPreview } from '../../../guests/qemu/monitor/screen-preview.ts';
 import { authorizeVmConfigChange } from '../../../guests/qemu/permissions.ts';
 import type { QmpClient } from '../../../guests/qemu/qmp/client.ts';
@@ -151,6 +152,9 @@ interface ParamsOfSet {
   readonly 'import-working-storage'?: string | undefined;
 }
 
+/** A busy QEMU costs the status its drive counters, and must not delay it for long. */
+const statusTimeoutMs = 500;
+
 function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { balancer, guests, monitor, resources, settings, store } = services;
   // The guest index includes the guests of all nodes.
@@ -228,28 +232,33 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
       problems.length > 0 ? undefined : describeInvalidVmValues(readQemuConfig(file.properties), vmid);
     return withTexts({ error });
   };
-  const nicsOf = (vmid: number) => {
-    const nics = monitor.get(vmid) && services.sampler.guest(vmid).nics;
-    return nics ? { nics } : {};
+  const countersOf = async (vmid: number) => {
+    const running = monitor.get(vmid);
+    if (!running) return {};
+    const { nics } = services.sampler.guest(vmid);
+    const blockstat = await driveStatistics(running, statusTimeoutMs);
+    return { ...(nics ? { nics } : {}), ...(Object.keys(blockstat).length > 0 ? { blockstat } : {}) };
   };
-  table.on(qemuList, ({ full }, call) =>
-    [...guests.all()]
+  table.on(qemuList, async ({ full }, call) => {
+    const rows = [...guests.all()]
       .filter((guest) => isLocalVm(guest) && call.can(`/vms/${guest.vmid}`, ['VM.Audit']))
-      .map((guest) => {
-        resources.updateGuest(guest.vmid);
-        return full ? { ...state(guest.vmid), ...nicsOf(guest.vmid) } : state(guest.vmid);
-      }),
-  );
+      .map(({ vmid }) => {
+        resources.updateGuest(vmid);
+        return state(vmid);
+      });
+    return full ? Promise.all(rows.map(async (row) => ({ ...row, ...(await countersOf(row.vmid)) }))) : rows;
+  });
   table.on(qemuStatusCurrent, async ({ vmid }) => {
     assertVmExists(vmid);
     await monitor.settled(vmid);
+    const counters = await countersOf(vmid);
     resources.updateGuest(vmid);
     const [now, wrong] = [state(vmid), configErrors(vmid)];
     const texts = { ...now.texts, ...wrong.texts };
     return {
       ...now,
       ...wrong,
-      ...nicsOf(vmid),
+      ...counters,
       ...(Object.keys(texts).length > 0 ? { texts } : {}),
       ha: guestHaStatus(services, vmid),
       ...(guests.get(vmid)?.agent ? { agent: 1 as const } : {}),

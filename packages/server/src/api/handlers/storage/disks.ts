@@ -56,6 +56,7 @@ import {
   requireEmptyDisk,
   requireIdle,
   requireIdleDisk,
+  stableDiskPath,
 } from '../../../storage/hardware/disks/read.ts';
 import {
   removeDirectory,
@@ -102,12 +103,12 @@ function listHandlers(table: HandlerTable, { settings }: Services): void {
       type === undefined || disk.used === undefined || (type === 'journal_disks' && mayHoldDatabase(disk));
     const shown = disks.filter((disk) => (partitions || !disk.parent) && fits(disk));
     return Promise.all(
-      shown.map(async (disk) =>
-        showDisk(
-          disk,
-          skipsmart || disk.parent || !disk.path.startsWith('/dev/') ? undefined : await healthOf(disk.path),
-        ),
-      ),
+      shown.map(async (disk) => {
+        const isWhole = !disk.parent && disk.path.startsWith('/dev/');
+        const link = isWhole ? await stableDiskPath(disk.path) : disk.path;
+        const row = showDisk(disk, isWhole && !skipsmart ? await healthOf(disk.path) : undefined);
+        return link === disk.path ? row : { ...row, by_id_link: link };
+      }),
     );
   });
 
@@ -118,6 +119,7 @@ function listHandlers(table: HandlerTable, { settings }: Services): void {
       id: String(attribute.id),
       name: attribute.name,
       value: attribute.value,
+      normalized: attribute.value,
       worst: attribute.worst,
       threshold: attribute.thresh,
       fail: attribute.when_failed || '-',
@@ -158,6 +160,7 @@ function showDisk({ path, kind, gpt, mounted, usage, osds, ...facts }: Disk, sma
     ...facts,
     devpath: path,
     type: kind,
+    ...(kind === 'partition' ? {} : { rpm: kind === 'ssd' || kind === 'nvme' ? 0 : -1 }),
     gpt: gpt ? (1 as const) : (0 as const),
     mounted: mounted ? (1 as const) : (0 as const),
     ...(usage.length > 0 ? { usage: usage.join(', ') } : {}),

@@ -159,7 +159,10 @@ function stateHandlers(table: HandlerTable, services: Services): void {
     if (!active) return {};
     const { imageFormats } = (await manager.driver(config.storage)).capabilities;
     const first = imageFormats[0];
-    const formats = first ? { formats: { default: first, supported: [...imageFormats] } } : {};
+    const supported = Object.fromEntries(imageFormats.map((format) => [format, 1 as const]));
+    const formats = first
+      ? { formats: { default: first, supported: [...imageFormats] }, format: [supported, first] }
+      : {};
     return { ...formats, select_existing: 0 as const };
   };
 

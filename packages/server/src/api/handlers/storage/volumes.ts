@@ -206,6 +206,7 @@ function volumeType({ content, name }: Volume): string {
 function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
   const { volid, content, format, size, used, ctime, vmid, parent, notes, encrypted, verified } = volume;
   const shown: ResultOf<typeof volumeList>[number] = { volid, content, format, size, used };
+  if (content === 'backup') shown.subtype = backupSubtype(format);
   if (ctime !== undefined) shown.ctime = ctime;
   if (vmid !== undefined) shown.vmid = vmid;
   if (parent !== undefined) shown.parent = parent;
@@ -217,6 +218,9 @@ function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
   if (volume.unreadable !== undefined) shown.unreadable = volume.unreadable;
   return shown;
 }
+
+const backupSubtype = (format: string) =>
+  /^(?:vma|pbs-vm)/.test(format) ? 'qemu' : /^(?:t|pbs-ct)/.test(format) ? 'lxc' : 'unknown';
 
 const isDisk = (volid: string): boolean =>
   !isLeftoverId(volid) && tryParseVolumeName(parseVolumeId(volid).name)?.kind === 'image';

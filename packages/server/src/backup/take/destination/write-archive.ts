@@ -1,4 +1,5 @@
 /** Writes the backup of a guest as an archive. */
+
 import { basename, dirname, join } from 'node:path';
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -11,6 +12,7 @@ import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { CompressedFile, type CompressOptions, compressionSuffixes } from '../../core/compress.ts';
 import type { BackupGuest } from '../../core/job-selection.ts';
+import { writtenLine } from '../../core/monitored-lines.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { TargetSpace } from '../../core/space/target-space.ts';
 import type { WriteRequest } from '../../core/strategy.ts';
@@ -84,10 +86,12 @@ export async function fillArchive(
   task: TaskContext,
 ): Promise<number> {
   const { writer } = backupStrategies[request.guest.driver.type];
+  const begin = performance.now();
   try {
     await withDiskPriority(request.settings.ionice, { children: writer.readsInChildProcesses }, () =>
       writer.writeArchive(services, request, output, task),
     );
+    if (writer.archiveExtension === 'tar') task.log(writtenLine(output.taken, begin));
     return await output.finish();
   } finally {
     await output.close();
@@ -106,7 +110,7 @@ export function timeNameAfter(begin: Date, lastSeconds: number): string {
   }
 }
 
-export const padTwoDigits = (value: number): string => String(value).padStart(2, '0');
+const padTwoDigits = (value: number): string => String(value).padStart(2, '0');
 
 /** Formats a time as `2026_01_31-23_59_59` in the node's time zone. */
 function timeName(time: Date): string {

@@ -9,12 +9,13 @@ interface BlockStats {
 const queryTimeoutMs = 2000;
 
 /** Returns QEMU's counters by config key, such as `scsi0`, or nothing if QEMU does not respond. */
-export async function driveStatistics({
-  watch,
-}: RunningGuest): Promise<Record<string, Record<string, number>>> {
+export async function driveStatistics(
+  { watch }: RunningGuest,
+  timeoutMs = queryTimeoutMs,
+): Promise<Record<string, Record<string, number>>> {
   if (!watch || watch.silent) return {};
   const drives = await watch.qmp
-    .execute<BlockStats[]>('query-blockstats', {}, { timeout: queryTimeoutMs })
+    .execute<BlockStats[]>('query-blockstats', {}, { timeout: timeoutMs })
     .catch(() => []);
   return Object.fromEntries(
     drives.flatMap(({ 'node-name': name = '', stats }) => {

@@ -7,6 +7,10 @@ export const backup = {
   'backup.attributesLost':
     '{0} 個の拡張属性をリストアできませんでした。一部の属性には、特権コンテナまたは別のストレージが必要です。最初のエラー: {1}',
   'backup.badCluster': 'ディスクの一部が重複しているか、どのディスクにも属していません。',
+  'backup.bytesWritten': '書き込んだバイト数: {0} ({1}、{2})',
+  'backup.failedAt': '失敗した時刻: {0}',
+  'backup.finishedAt': 'バックアップの終了時刻: {0}',
+  'backup.hadToBackUp': '{0}: {2} のうち {1} を {4} 秒でバックアップしました (圧縮後 {3})',
   'backup.jobStorageGone':
     "ストレージ '{0}' が存在しないか、無効になっているか、バックアップを保存できません。別のストレージを選択してください。",
   'backup.badExtent': 'セクションのヘッダが破損しています。',
@@ -52,6 +56,7 @@ export const backup = {
   'backup.nothingToCopy': 'ストレージ「{0}」には、選択したゲストの重複排除バックアップがありません',
   'backup.pruneNotAllowed':
     'ストレージ「{0}」のユーザーにはサーバ上のバックアップを削除する権限がないため、保持ポリシーは適用されませんでした。保持ポリシーを解除して削除をサーバに任せるか、ユーザーに DatastorePowerUser ロールを付与してください',
+  'backup.queuedAgain': 'ゲストがマイグレーション中または削除中のため、もう一度順番を待ちます',
   'backup.recoveryKeyUnclaimed':
     'この設定を開くにはノードのリカバリキーが必要ですが、キーはまだノード上にしかありません。root として「vzdump recovery-key」を実行し、キーを別の場所に保管してください',
   'backup.runsUnreadable':
@@ -178,6 +183,7 @@ export const backup = {
   'backup.lossUnchecked': '次のバックアップのデータがすべて残っているか確認できません: {0}。原因: {1}',
   'backup.lossCheckFailed':
     'ストレージ「{0}」にすべてのバックアップのデータが残っているか確認できません: {1}',
+  'backup.startedAt': 'バックアップの開始時刻: {0}',
   'backup.storageRisk': '{0}{1}',
   'backup.waitsForOtherSite': 'ストレージ「{0}」をロックしている別のノードまたはクラスタを待っています',
   'backup.nameTakenByOtherSite':

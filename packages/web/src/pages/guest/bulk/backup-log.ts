@@ -11,13 +11,14 @@ export function backupOutcome(
     const pattern = new RegExp(`^${prefix} Backup of \\S+ ${vmid}\\b`);
     return lines.findLastIndex(({ t }) => pattern.test(t));
   };
+  const end = indexOf('INFO: Finished');
   const failure = lines[indexOf('ERROR:')];
-  if (failure) {
+  // A guest that was being migrated gets a second attempt.
+  if (failure && lines.indexOf(failure) > end) {
     const text = textIn(failure, 't');
     const reason = text instanceof Text ? text.values[1] : undefined;
     return { state: 'failed', reasons: [reason instanceof Text ? reason : failure.t.replace(/^.*? - /, '')] };
   }
-  const end = indexOf('INFO: Finished');
   if (end < 0) return undefined;
   const reasons = warningsIn(lines.slice(Math.max(0, indexOf('INFO: Starting')), end));
   return { state: reasons.length > 0 ? 'warned' : 'done', reasons };
