@@ -20,6 +20,8 @@ import {
 import { displayName, encodeName, nameFromLatin1, parentOf } from '../../../util/file-name.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
+import { stagePath } from '../host-input.ts';
+import { isRunning, monitorProcess } from '../lifecycle/process.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { readImageFiles } from '../template/image-files.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
@@ -42,24 +44,28 @@ interface Root extends TreePlace {
   readonly path: string;
 }
 
-/** The present root may be in use, because the kernel shares the superblock between two mounts. */
+/** The root of a running container is read where its LXC monitor has it, so that it is never mounted twice. */
 async function withRoots<T>(
-  { owner: { services, ids }, properties, newRoot }: CarryOver,
+  { owner: { services, vmid, ids }, properties, newRoot }: CarryOver,
   work: (from: Root, to: Root) => Promise<T>,
 ): Promise<T> {
   const present = parseVolume('rootfs', properties.rootfs ?? '');
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
   const mounted: string[] = [];
+  const rootAt = (pid: number, folder: string): Root => {
+    const path = `/proc/${pid}/root${folder}`;
+    return { namespace: pid, folder, path, tree: new ContainerTree(path, ids) };
+  };
   const mount = async (name: string, value: typeof present): Promise<Root> => {
     const folder = namespace.folder(name);
     await namespace.mount(await mountArguments({ services }, 'rootfs', value, folder));
     mounted.push(folder);
-    const path = namespace.path(folder);
-    return { namespace: namespace.pid, folder, path, tree: new ContainerTree(path, ids) };
+    return rootAt(namespace.pid, folder);
   };
   try {
+    const monitor = monitorProcess(services.paths, vmid);
     return await work(
-      await mount('old', present),
+      monitor ? rootAt(monitor.pid, stagePath('rootfs')) : await mount('old', { ...present, ro: false }),
       await mount('new', { ...present, volume: newRoot, ro: false }),
     );
   } finally {
@@ -166,7 +172,17 @@ function namesOf(paths: readonly string[]): string {
 }
 
 /** Throws if `carryOver` would stop for a conflict or a full root. Returns the bytes of the changed files. The container can be running. */
-export function checkCarryOver(request: CarryOver, { signal }: ChangeContext): Promise<number> {
+export async function checkCarryOver(request: CarryOver, { signal }: ChangeContext): Promise<number> {
+  const { services, vmid } = request.owner;
+  const wasRunning = isRunning(services.paths, vmid);
+  return measure(request, signal).catch((error: unknown) => {
+    // A program that exits takes the mount of its root with it.
+    if (wasRunning && !isRunning(services.paths, vmid)) return measure(request, signal);
+    throw error;
+  });
+}
+
+function measure(request: CarryOver, signal: AbortSignal): Promise<number> {
   return withRoots(request, async (from, to) => {
     const { kept, keptBytes } = await compare(request, from, to, true, signal);
     const { bfree, bsize } = await statfs(to.path);
