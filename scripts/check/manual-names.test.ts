@@ -14,7 +14,7 @@ import { developmentCommands } from '../command-table.ts';
 import { allTokens, readGuideAndReadme } from '../manual/pages.ts';
 
 /** Options that the manual names without a command, and that are not literally options of Ryokan. */
-const otherOptions = ['no-install-recommends', 'exclude', 'OPTION', 'mpN', 'proto'];
+const otherOptions = ['no-install-recommends', 'exclude', 'internal-certs', 'OPTION', 'mpN', 'proto'];
 
 const { manifest, help } = buildCliManifest(allMethods(), '1.2.3');
 const optionsIn = (text: string) =>

@@ -236,6 +236,7 @@ const applicationParams = {
   publish: Optional(
     Type.Array(Type.String({ maxLength: 64 }), {
       maxItems: 64,
+      confidential: false,
       description:
         'Ports of the node to forward to a guest in a private network, as [[ADDRESS:]NODE-PORT:]PORT[/udp]. Ports can be ranges. Example: 8080:80',
     }),

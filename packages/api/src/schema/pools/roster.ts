@@ -17,6 +17,7 @@ const column = (content: string) =>
     Type.String({
       minLength: 1,
       maxLength: 200,
+      confidential: false,
       description: `Column of the roster with the ${content}: its heading, letter or number, or \`${noColumn}\`.`,
     }),
   );
@@ -35,7 +36,11 @@ export const RosterOptions = Type.Object({
     Enum(rosterEncodings, { description: 'Encoding of the roster file. By default, it is detected.' }),
   ),
   'roster-sheet': Optional(
-    Type.String({ maxLength: 100, description: 'Name of the sheet with the members, in a workbook.' }),
+    Type.String({
+      maxLength: 100,
+      confidential: false,
+      description: 'Name of the sheet with the members, in a workbook.',
+    }),
   ),
   'header-row': Optional(
     Type.Integer({ minimum: 0, description: 'Row of the roster with the headings, or 0 if it has none.' }),

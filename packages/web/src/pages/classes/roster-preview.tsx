@@ -31,9 +31,17 @@ const encodingNames: Record<RosterEncoding, string> = {
   'utf-16le': 'UTF-16 LE',
   'utf-16be': 'UTF-16 BE',
 };
+const columnLabels = {
+  login: 'classes.column.login',
+  number: 'classes.column.number',
+  email: 'classes.column.email',
+  name: 'classes.column.name',
+  family: 'classes.column.family',
+  given: 'classes.column.given',
+} as const;
 const offeredHeaderRows = 30;
 
-const messageOf = (problem: Preview['errors'][number]) =>
+const problemText = (problem: Preview['errors'][number]) =>
   localized(textIn(problem, 'message') ?? problem.message);
 
 export function RosterPreview(props: Props) {
@@ -95,7 +103,7 @@ function LayoutFields({ layout, options, onChange }: Props & { layout: Layout })
         <SelectField
           key={field}
           id={`class-${field}-column`}
-          label={t(`classes.column.${field}`)}
+          label={t(columnLabels[field])}
           choices={[{ value: noColumn, label: t('classes.noColumn') }, ...columns]}
           value={options[`${field}-column`] ?? String(layout.fields[field] ?? noColumn)}
           onChange={(column) => onChange({ ...options, [`${field}-column`]: column })}
@@ -125,7 +133,7 @@ function Problems({ preview: { errors, warnings }, options, onChange }: Props) {
       <ul>
         {errors.map(({ row, ...error }) => (
           <li key={error.message}>
-            <strong>{messageOf(error)}</strong>{' '}
+            <strong>{problemText(error)}</strong>{' '}
             {row === undefined ? null : (
               <Button variant="link" isInline onClick={() => onChange(withRow(options, row, false))}>
                 {t('classes.skipRow')}
@@ -139,7 +147,7 @@ function Problems({ preview: { errors, warnings }, options, onChange }: Props) {
           </li>
         ))}
         {warnings.map((warning) => (
-          <li key={warning.message}>{messageOf(warning)}</li>
+          <li key={warning.message}>{problemText(warning)}</li>
         ))}
       </ul>
     </section>

@@ -145,7 +145,11 @@ async function nodeWithPinnedVms(configs: Readonly<Record<number, string>>) {
     run: { options: { 'shutdown-guests': true } },
     save: nothing,
     catchUp: nothing,
-    task: { log: nothing, warn: (text: unknown) => warnings.push(String(text)) },
+    task: {
+      log: nothing,
+      warn: (text: unknown) => warnings.push(String(text)),
+      signal: new AbortController().signal,
+    },
   });
   const progress: NodeProgress = { node: 'a', step: 'drain', digest: '', guests: [] };
   return { store, context, progress, events, warnings };
