@@ -41,10 +41,9 @@ beforeEach(() => {
   write('dist/ryokan', '#!/bin/sh\necho "built program: $*"\n');
   standIn('id', 'echo 0');
   standIn('dpkg-query', 'exit 1');
-  standIn('apt-cache', 'echo "  Candidate: 20.19.2+dfsg-1"');
   standIn('apt-get', `echo "$*" >>"${root}/apt-calls"`);
   // Any other call is the check of node_modules, which reports it as outdated.
-  standIn('node', '[ "$1" = --version ] && echo v20.19.0');
+  standIn('node', '[ "$1" = --version ] && echo v26.0.0');
   standIn('npm', 'rm -rf node_modules; mkdir node_modules; echo "npm error network" >&2; exit 1');
 });
 
@@ -70,14 +69,12 @@ test.each(['up', 'install-service'])('%s changes nothing on a Proxmox VE host', 
   expect(existsSync(join(root, 'apt-calls'))).toBe(false);
 });
 
-test.each(['18.19.0', '20.18.3', '22.11.0'])(
-  'replaces Node.js %s without letting apt remove a package',
-  async (version) => {
-    standIn('node', `echo v${version}`);
-    expect((await ryokan('up')).stderr).toContain('Node.js 20.19, or 22.12 or newer, is needed');
-    expect(read('apt-calls')).toMatch(/ install .*--no-remove .*nodejs npm\n$/);
-  },
-);
+test.each(['20.19.2', '25.9.0'])('refuses to build with Node.js %s, but stops the node', async (version) => {
+  standIn('node', `echo v${version}`);
+  expect((await ryokan('up')).stderr).toContain(`Node.js 26 or newer is needed, found: v${version}.`);
+  expect(read('node_modules/module')).toBe('running version');
+  expect((await ryokan('down')).stdout).toBe('built program: down\n');
+});
 
 test("installs a node's packages without letting apt remove one", async () => {
   vi.stubEnv('PATH', searchPath());
@@ -97,7 +94,7 @@ describe('up in a checkout that has been prepared', () => {
     write('node_modules/.bin/esbuild', '#!/bin/sh\n');
     for (const name of ['.git', 'packages/api/build.ts', 'test/support/node.ts']) write(name, '');
     standIn('git', 'echo first-commit');
-    standIn('node', `[ "$1" = --version ] && echo v20.19.0 && exit; echo "$2"; sh "${root}/build"`);
+    standIn('node', `[ "$1" = --version ] && echo v26.0.0 && exit; echo "$2"; sh "${root}/build"`);
     write('build', `touch "${root}/dist/.server-stamp"`);
     expect(await prepares()).toBe(true);
   });
@@ -147,7 +144,7 @@ describe('the version that up records', () => {
     write('node_modules/.ryokan-lock.json', '{}');
     write('node_modules/.bin/esbuild', '#!/bin/sh\n');
     const record = `cd "${root}" && "${process.execPath}" scripts/build-version.mjs >dist/version`;
-    standIn('node', `[ "$1" = --version ] && echo v20.19.0 && exit; ${record}`);
+    standIn('node', `[ "$1" = --version ] && echo v26.0.0 && exit; ${record}`);
     await git('init', '--quiet');
     await git('add', ...files, 'ryokan', 'scripts', 'package.json');
     await git('commit', '-m', 'First');

@@ -24,14 +24,14 @@ export interface CliBuild {
 export const networkDefaults =
   "process.getBuiltinModule('node:net').setDefaultAutoSelectFamilyAttemptTimeout(2000);";
 
-/** Another Node.js may come first in the user's PATH, such as version 18 on Debian 12. */
+/** Another Node.js may come first in the user's PATH, such as Debian's. */
 const versionCheck =
-  "if(!process.getBuiltinModule){console.error('ryokan: Node.js 20.19, or 22.12 or newer, is needed, found: '+process.version);process.exit(1)}";
+  "if(parseInt(process.versions.node)<26){console.error('ryokan: Node.js 26 or newer is needed, found: '+process.version);process.exit(1)}";
 
 const common = {
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   legalComments: 'none',
   logLevel: 'silent',
   write: false,

@@ -99,7 +99,7 @@ const webSources = [
 ];
 
 /** Native modules and esbuild itself are loaded from node_modules at run time. Everything else is bundled. */
-const external = ['@photostructure/sqlite', '@lydell/node-pty', 'koffi', 'esbuild'];
+const external = ['@lydell/node-pty', 'koffi', 'esbuild'];
 
 /** CommonJS packages use `require` and `__dirname`, which ES modules do not define. */
 const commonJsBanner = [
@@ -215,7 +215,7 @@ export function filesBelow(path: string, options: { tests?: boolean } = {}): str
   if (statSync(path).isFile()) return [path];
   return readdirSync(path, { withFileTypes: true, recursive: true })
     .filter((entry) => entry.isFile() && (options.tests || !/\.test\.tsx?$/.test(entry.name)))
-    .map((entry) => join(entry.parentPath ?? entry.path, entry.name));
+    .map((entry) => join(entry.parentPath, entry.name));
 }
 
 const entry = (name: keyof typeof programs) => ({ in: inProject(programs[name]), out: name });
@@ -267,7 +267,7 @@ export async function bundle(
     outdir,
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     external,
     ...more,

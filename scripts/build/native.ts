@@ -38,5 +38,5 @@ export async function compile(
       /\.[ch]$/.test(path) ? path : readdirSync(inProject(path)).map((name) => `${path}/${name}`),
     )
     .flatMap((path) => (path.endsWith('.c') ? inProject(path) : []));
-  await run('gcc', ['-O2', '-Wall', '-Wextra', '-o', target, ...files, ...flags]);
+  await run('gcc', ['-std=gnu23', '-O2', '-Wall', '-Wextra', '-o', target, ...files, ...flags]);
 }

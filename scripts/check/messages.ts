@@ -62,7 +62,7 @@ export function errorsIn(source: string, path: string): SourceMessage[] {
     /\/\/.*|(\+\s*)?(?:(?:msg)?`(?:\[([\w.]+)\] )?|'((?:\\.|[^'\\\n])*)'|"((?:\\.|[^"\\\n])*)")|[()]/g;
   for (const call of source.matchAll(/\b(?:throw (?:new )?\w+|new \w*(?:Error|Problem))\(/g)) {
     token.lastIndex = call.index + call[0].length;
-    for (let depth = 1; depth > 0; ) {
+    for (let depth = 1; depth > 0;) {
       const match = token.exec(source);
       if (!match) break;
       const [whole, continues, id = '', single, double] = match;

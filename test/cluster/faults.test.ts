@@ -86,7 +86,7 @@ test(
     const victims = cluster.nodes.map((node) => new Victim(node, folder));
     const log: string[] = [];
     let faults: Fault[] = [];
-    for (const end = Date.now() + seconds * 1000; Date.now() < end; ) {
+    for (const end = Date.now() + seconds * 1000; Date.now() < end;) {
       if (faults.length === 0)
         faults = faultsFor(victims, random, isLong ? 30 : 6).filter(({ name }) => faultFilter.test(name));
       const fault = faults.pop() as Fault;

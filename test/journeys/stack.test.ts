@@ -55,7 +55,7 @@ afterAll(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 }, timeout);
 
-describe('a stack', { timeout, sequential: true }, () => {
+describe('a stack', { timeout }, () => {
   test('starts with one command, and takes a row from another computer', async () => {
     const env = `REGISTRY=${registry.forGuests}\nDB_REGISTRY=${registry.host}\n`;
     await writeFiles(first.folder, {

@@ -9,14 +9,7 @@ const programs =
   /^(?:ryokan(?:-[a-z]+)?|(?!part-)[\w-]+\.c?js|cli-\w+\.json|package\.json|version|\.server-stamp)$/;
 
 /** The native modules, which the build cannot bundle, and the packages that they load. */
-const nativeModules = [
-  '@koromix/koffi-linux-x64',
-  '@lydell/node-pty',
-  '@lydell/node-pty-linux-x64',
-  '@photostructure/sqlite',
-  'koffi',
-  'node-gyp-build',
-];
+const nativeModules = ['@koromix/koffi-linux-x64', '@lydell/node-pty', '@lydell/node-pty-linux-x64', 'koffi'];
 const moduleCode = /(?:\.[cm]?js|\.node|^package\.json)$/;
 /** Build tools, and binaries for other platforms. */
 const unusedModuleCode =

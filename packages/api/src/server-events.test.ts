@@ -35,7 +35,7 @@ test.each(['\n', '\r\n', '\r'])(
       const parser = new ServerEventParser();
       const received = [];
       const maxChunkBytes = 2 + below(40);
-      for (let offset = 0; offset < bytes.length; ) {
+      for (let offset = 0; offset < bytes.length;) {
         const end = offset + below(maxChunkBytes);
         received.push(...parser.push(bytes.subarray(offset, end)));
         offset = end;

@@ -80,11 +80,11 @@ describe('built CLI', () => {
 
   it('reports a Node.js that is too old in one line', async () => {
     const preload = join(folder, 'old-node.cjs');
-    writeFileSync(preload, 'delete process.getBuiltinModule');
+    writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '20.19.2' })");
     const { code, err } = await waitForExit(
       start(process.execPath, ['-r', preload, join(folder, 'qm'), 'list']),
     );
-    expect(err).toMatch(/^ryokan: Node\.js 20\.19, .* found: v[\d.]+\n$/);
+    expect(err).toMatch(/^ryokan: Node\.js 26 or newer is needed, found: v[\d.]+\n$/);
     expect(code).toBe(1);
   });
 

@@ -65,7 +65,7 @@ function dnsmasqProcesses(): number[] {
 
 const ping = (from: string, to: string) => lab.exitCode(from, 'busybox', 'ping', '-c', '1', '-W', '1', to);
 
-describe.sequential('NAT bridge', () => {
+describe('NAT bridge', () => {
   let before = '';
   let bridge: NatBridge;
 
@@ -368,7 +368,7 @@ describe.sequential('NAT bridge', () => {
   });
 });
 
-describe.sequential('NAT bridge with invalid input and failures', () => {
+describe('NAT bridge with invalid input and failures', () => {
   test('leaves an existing interface of the same name unchanged', async () => {
     await lab.inside('node', 'ip', 'link', 'add', 'vmbr0', 'type', 'bridge');
     const state = await hostState();

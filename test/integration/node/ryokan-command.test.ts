@@ -261,9 +261,8 @@ describe('precondition errors', () => {
   });
 
   test.each([
-    ['v18.19.0', 'found: v18.19.0'],
-    ['v20.18.3', 'found: v20.18.3'],
-    ['v22.11.0', 'found: v22.11.0'],
+    ['v20.19.2', 'found: v20.19.2'],
+    ['v25.9.0', 'found: v25.9.0'],
   ])('rejects Node.js %s', async (version, text) => {
     const bin = join(folder, `bin-${version}`);
     mkdirSync(bin);
@@ -278,7 +277,7 @@ describe('precondition errors', () => {
     expect((await outcome).stderr).toContain('nodejs.org');
   });
 
-  test('reports a Node.js binary that fails to run instead of installing another', async () => {
+  test('reports a Node.js binary that fails to run', async () => {
     const bin = join(folder, 'bin-broken');
     mkdirSync(bin);
     writeFileSync(join(bin, 'node'), '#!/bin/sh\necho "cannot allocate memory" >&2\nexit 1\n', {

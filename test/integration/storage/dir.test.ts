@@ -148,7 +148,7 @@ test('allocates unique names across processes and leaves no volume when one is k
     format: 'esm',
     outfile: script,
     banner: { js: "import { createRequire } from 'node:module'; const require = createRequire('/');" },
-    external: ['pino', '@photostructure/sqlite', 'koffi'],
+    external: ['pino', 'koffi'],
   });
   const runs = await Promise.all(
     ['raw', 'raw', 'raw', 'raw'].map((format) => run(process.execPath, [script, path, format, '10'])),

@@ -79,7 +79,7 @@ async function leftovers({ node, facts }: SoakContext): Promise<string[]> {
   const files = await readdir(join(storage, 'images'), { recursive: true, withFileTypes: true });
   const unknown = files
     .map((file) => ({
-      path: join(file.parentPath ?? file.path, file.name),
+      path: join(file.parentPath, file.name),
       name: file.name,
       folder: file.isDirectory(),
     }))

@@ -218,7 +218,7 @@ export function useGuard(): void {
     watchdog = createServer((socket) => {
       connections.push(socket);
       socket.on('error', () => {});
-      socket.on('data', (bytes) => {
+      socket.on('data', (bytes: Buffer) => {
         watchdogLog += [...bytes]
           .map((byte) => (byte === 0 ? 'F' : byte === timeout ? 'T' : String.fromCharCode(byte)))
           .join('');

@@ -35,7 +35,6 @@ export async function bundleWriter(): Promise<WriterProgram> {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    external: ['@photostructure/sqlite'],
     logLevel: 'error',
   });
   return {

@@ -1,5 +1,5 @@
 /** Builds and caches the file system layers of Debian 13, from the mirror that this machine's apt uses. */
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { cp, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { ensurePackages, readPackageList } from '../../../scripts/build/debian.ts';
@@ -10,8 +10,8 @@ import { Namespaces } from './namespaces.ts';
 
 /**
  * - `minimal`: a fresh installation with systemd.
- * - `node`: adds Node.js, udev and the packages that a node needs.
- * - `tests`: adds to `node` the packages that the tests need, and npm.
+ * - `node`: adds Node.js, npm, udev and the packages that a node needs.
+ * - `tests`: adds to `node` the packages that the tests need.
  */
 export type Debian13Root = 'minimal' | 'node' | 'tests';
 
@@ -21,16 +21,28 @@ const buildTimeoutMs = 1_800_000;
 export async function debian13Layers(root: Debian13Root): Promise<string[]> {
   if (root === 'minimal') return [await minimalLayer()];
   const listed = (path: string) => readPackageList(inProject(path), '13');
-  if (root === 'node')
-    return addLayer(root, await debian13Layers('minimal'), [
-      'nodejs',
-      'udev',
-      // Only the root `tests` builds this checkout, and its npm depends on these headers.
-      ...listed('packaging/debian-packages.txt').filter((name) => name !== 'libssl-dev'),
-    ]);
-  const tests = await addLayer(root, await debian13Layers('node'), listed('test/packages.txt'));
-  // test/packages.txt cannot list npm, which comes with Node.js on other machines.
-  return addLayer('npm', tests, ['npm']);
+  const node = await addLayer('node', await debian13Layers('minimal'), [
+    'udev',
+    ...listed('packaging/debian-packages.txt'),
+  ]);
+  const below = root === 'node' ? node : await addLayer(root, node, listed('test/packages.txt'));
+  return [await nodeJsLayer(), ...below];
+}
+
+/** Debian 13's Node.js is too old, so the system gets that of this machine, with its npm. */
+async function nodeJsLayer(): Promise<string> {
+  const directory = await cachedAsset(testCacheDir(), {
+    name: 'debian13-nodejs',
+    inputs: { revision: 1, version: process.version },
+    build: async (target) => {
+      const prefix = join(target, 'root/usr/local');
+      const npm = 'lib/node_modules/npm';
+      await cp(process.execPath, join(prefix, 'bin/node'));
+      await cp(join(process.execPath, '../..', npm), join(prefix, npm), { recursive: true });
+      await symlink(`../${npm}/bin/npm-cli.js`, join(prefix, 'bin/npm'));
+    },
+  });
+  return join(directory, 'root');
 }
 
 async function minimalLayer(): Promise<string> {

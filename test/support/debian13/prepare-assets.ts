@@ -20,7 +20,9 @@ import { buildTinyGuest } from '../images/tiny-guest.ts';
 import { vmwareDebian } from '../images/vmware-debian.ts';
 import { userModeKernel } from '../lab/user-mode-lab.ts';
 import { packageFiles } from '../network/network-machine.ts';
+import { oldRelease, oldReleaseMissing } from '../node/old-release.ts';
 import { findWeed } from '../storage/object-store.ts';
+import { previousRelease } from '../upgrade/previous-release.ts';
 
 const [step, ...imported] = process.argv.slice(2);
 const isImported = (module: string) => imported.includes(`test/support/${module}.ts`);
@@ -36,6 +38,8 @@ if (step === 'guests') {
   if (isImported('images/debian-image')) folders.push(dirname((await buildDebianImage(cache)).path));
   if (isImported('images/vmware-debian')) folders.push(dirname((await vmwareDebian()).disk));
   if (isImported('lab/user-mode-lab')) folders.push(await userModeKernel(cache));
+  if (isImported('node/old-release') && !(await oldReleaseMissing(previousRelease)))
+    folders.push(await oldRelease(cache, previousRelease));
   process.stdout.write(folders.join(':'));
 } else {
   await unpackIfupdown2();

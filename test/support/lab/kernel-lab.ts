@@ -173,7 +173,7 @@ export async function bundleInside(name: string): Promise<string> {
     format: 'esm',
     logLevel: 'warning',
     // These packages contain native binaries and cannot be bundled.
-    external: ['koffi', '@photostructure/sqlite'],
+    external: ['koffi'],
     alias: { vitest: join(projectRoot, 'test/lab/inside/small-runner.ts') },
     // Bundled CommonJS packages need `require`.
     banner: {

@@ -38,7 +38,6 @@ async function buildDriver(): Promise<string> {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    external: ['@photostructure/sqlite'],
     outfile: driver,
     logLevel: 'error',
   });

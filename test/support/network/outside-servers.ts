@@ -82,7 +82,7 @@ function smtp(socket: Socket): void {
 const ldap = (socket: Socket) =>
   socket
     .on('error', () => {})
-    .once('data', (data) => {
+    .once('data', (data: Buffer) => {
       socket.write(Buffer.from([0x30, 12, 2, 1, data.readUInt8(4), 0x65, 7, 10, 1, 0, 4, 0, 4, 0]));
     });
 

@@ -33,7 +33,7 @@ export function decodePng(file: Buffer): Picture {
 }
 
 function* chunksOf(file: Buffer): Generator<{ type: string; data: Buffer }> {
-  for (let at = 8; at + 12 <= file.length; ) {
+  for (let at = 8; at + 12 <= file.length;) {
     const length = file.readUInt32BE(at);
     yield { type: file.toString('latin1', at + 4, at + 8), data: file.subarray(at + 8, at + 8 + length) };
     at += 12 + length;

@@ -28,7 +28,7 @@ export function screenText(picture: Picture): string {
   const lines: string[] = [];
   for (let y = 0; y + cellHeight <= picture.height; y += cellHeight) {
     let line = '';
-    for (let x = 0; x + cellWidth <= picture.width; ) {
+    for (let x = 0; x + cellWidth <= picture.width;) {
       const narrow = known.get(glyphAt(picture, x, y, 8));
       const wide = x + 16 <= picture.width ? known.get(glyphAt(picture, x, y, 16)) : undefined;
       // Half of a wide character may look like a narrow character.

@@ -17,5 +17,5 @@ process.once('message', (target: Target, server: Server) => {
     near.on('error', () => far.destroy()).on('close', () => far.destroy());
     far.on('error', () => near.destroy()).on('close', () => near.destroy());
   });
-  process.send?.('ready', () => process.disconnect());
+  process.send?.('ready', () => process.disconnect?.());
 });

@@ -28,4 +28,4 @@ for (const node of near.split(',')) rmSync(linkOf(node).path, { force: true });
 void Promise.all([
   ...near.split(',').map((node) => relay(linkOf(node), apiOf(node), 0)),
   ...far.split(',').map((node) => relay(apiOf(node), linkOf(node), oneWayMs)),
-]).then(() => process.send?.('ready', () => process.disconnect()));
+]).then(() => process.send?.('ready', () => process.disconnect?.()));

@@ -38,7 +38,7 @@ async function reset(): Promise<void> {
 function handleConnection(socket: Socket): void {
   let isFirst = true;
   socket.on('error', () => {});
-  socket.on('data', (bytes) => {
+  socket.on('data', (bytes: Buffer) => {
     for (const byte of bytes) {
       if (isFirst) timeout = byte * 1000;
       else if (byte === 'V'.charCodeAt(0)) timeout = 0;
@@ -51,7 +51,7 @@ function handleConnection(socket: Socket): void {
 
 const path = watchdogOf(folder, name);
 rmSync(path, { force: true });
-createServer(handleConnection).listen(path, () => process.send?.('ready', () => process.disconnect()));
+createServer(handleConnection).listen(path, () => process.send?.('ready', () => process.disconnect?.()));
 
 setInterval(() => {
   if (timeout > 0 && performance.now() - lastKeepalive > timeout) void reset();

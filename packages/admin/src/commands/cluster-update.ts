@@ -197,7 +197,7 @@ class UpdateCommand {
 /** Prints the log of a task until the task has ended. */
 export async function printLog(client: ClusterClient, upid: string, print = note): Promise<void> {
   const node = parseUpid(upid)?.node ?? '';
-  for (let start = 0; ; ) {
+  for (let start = 0; ;) {
     // The status is read first, so that the log is complete if the task has ended.
     const { status } = await client.get(node, taskStatus, { node, upid });
     const page = await client.get(node, taskLog, { node, upid, start, limit: 1000 });

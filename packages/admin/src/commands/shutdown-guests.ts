@@ -151,7 +151,7 @@ export async function leaveHaAndStopGuests(steps: ShutdownSteps): Promise<void> 
 
 /** Waits until HA no longer needs this node. Returns false on timeout. */
 async function leaveHa(paths: DataPaths, kind: Shutdown['kind'], timeoutMs: number): Promise<boolean> {
-  for (const end = Date.now() + timeoutMs; Date.now() < end; ) {
+  for (const end = Date.now() + timeoutMs; Date.now() < end;) {
     const { stdout } = await client(paths, ['pvenode', 'leave-ha', kind, '--output-format', 'json']);
     if ((JSON.parse(stdout) as { done: number }).done === 1) return true;
   }

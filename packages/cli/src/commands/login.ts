@@ -27,7 +27,7 @@ export function remoteSessionStart(
   };
   const daemon = Number(read(`${dataDir}/run/daemon.pid`).split(' ')[0]);
   let sessionStart: number | undefined;
-  for (let current = pid; current > 1; ) {
+  for (let current = pid; current > 1;) {
     const stat = read(`/proc/${current}/stat`);
     // The process name can contain spaces and parentheses.
     const [, name = ''] = /\((.*)\)/s.exec(stat) ?? [];

@@ -96,12 +96,7 @@ export class NestedRequests {
 }
 
 type HandlerResult<M extends Method> =
-  | ResultOf<M>
-  | NestedRequests
-  | Reply
-  | BytesReply
-  | SerializedReply
-  | PictureReply;
+  ResultOf<M> | NestedRequests | Reply | BytesReply | SerializedReply | PictureReply;
 
 export type CallHandler<M extends Method> = (
   params: ParamsOf<M>,

@@ -73,8 +73,8 @@ function checkIntegrity(paths: DataPaths): void {
 }
 
 const isDamage = (error: unknown): boolean => {
-  const code = sqliteCode(error instanceof RyokanError ? error.cause : error) ?? '';
-  return code.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB';
+  const code = sqliteCode(error instanceof RyokanError ? error.cause : error);
+  return code === 'SQLITE_CORRUPT' || code === 'SQLITE_NOTADB';
 };
 
 /** Takes a backup once a day while the node runs. Returns a function that stops the timer. */

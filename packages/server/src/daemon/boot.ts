@@ -102,7 +102,7 @@ async function startAll({ paths, tasks, settings }: DaemonServices, vmids?: read
  */
 async function startHeldGuests(services: DaemonServices): Promise<void> {
   const isFree = (vmid: number) => !isHeld(services, vmid);
-  for (let held = heldFile.read(services.paths) ?? []; held.length > 0; ) {
+  for (let held = heldFile.read(services.paths) ?? []; held.length > 0;) {
     await waitUntil(() => held.some(isFree), { intervalMs: holdPollMs, ref: false });
     const free = held.filter(isFree);
     if (free.length > 0 && (await startAll(services, free)) === undefined) return;

@@ -134,7 +134,7 @@ function listFilesRecursively(folder: string): string[] {
   try {
     return readdirSync(folder, { withFileTypes: true, recursive: true })
       .filter((entry) => entry.isFile() && !/\.(gz|br)$/.test(entry.name))
-      .map((entry) => join(entry.parentPath ?? entry.path, entry.name));
+      .map((entry) => join(entry.parentPath, entry.name));
   } catch {
     return [];
   }

@@ -22,8 +22,7 @@ export type HaRequest = { readonly vmid: number } & (
 
 /** 'working' means that an agent is stopping or moving the guest, which may take any time. */
 export type RequestOutcome =
-  | { readonly phase: 'done' | 'working' }
-  | { readonly phase: 'waiting' | 'failed'; readonly reason: AnyText };
+  { readonly phase: 'done' | 'working' } | { readonly phase: 'waiting' | 'failed'; readonly reason: AnyText };
 
 const pollIntervalMs = 1000;
 /** A request that no agent works on is reported as failed after this many polls. */

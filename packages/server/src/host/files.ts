@@ -191,6 +191,6 @@ export function recreateFile(path: string, data: string | Uint8Array, mode: numb
 
 /** Continues after a short write, so that a nearly full disk causes an error instead of missing data. */
 export async function writeAllAt(file: FileHandle, offset: number, data: Buffer): Promise<void> {
-  for (let done = 0; done < data.length; )
+  for (let done = 0; done < data.length;)
     done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
 }

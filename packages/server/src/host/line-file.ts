@@ -81,7 +81,7 @@ async function indexOf(path: string, file: FileHandle, size: number, inode: numb
   // Read the next chunk while scanning the current one.
   let next = read(Buffer.allocUnsafe(indexChunkBytes), index.counted);
   let spare: Buffer = Buffer.allocUnsafe(indexChunkBytes);
-  for (let at = index.counted; ; ) {
+  for (let at = index.counted; ;) {
     const { buffer, bytesRead } = await next;
     if (bytesRead === 0) break;
     next = read(spare, at + bytesRead);
@@ -121,7 +121,7 @@ async function linesFrom(
 async function skipLines(file: FileHandle, from: number, to: number, count: number): Promise<number> {
   const buffer = Buffer.allocUnsafe(chunkSize);
   let left = count;
-  for (let at = from; at < to && left > 0; ) {
+  for (let at = from; at < to && left > 0;) {
     const { bytesRead } = await file.read(buffer, 0, Math.min(chunkSize, to - at), at);
     if (bytesRead === 0) break;
     for (let end = buffer.indexOf(10); end >= 0 && end < bytesRead; end = buffer.indexOf(10, end + 1)) {

@@ -212,6 +212,11 @@ describe('database files', () => {
     expect(() => openSqlite(join(folder, 'none', 'x.db'))).toThrow('cannot open the database');
   });
 
+  test('has a version of SQLite without the WAL-reset bug', () => {
+    const [version = ''] = database.prepare<[], [string]>('SELECT sqlite_version()').get() ?? [];
+    expect(version.localeCompare('3.51.3', 'en', { numeric: true })).toBeGreaterThanOrEqual(0);
+  });
+
   test('rejects use after close', () => {
     const select = database.prepare('SELECT 1');
     select.get();

@@ -1,28 +1,17 @@
 /**
- * SQLite access for the server. This is the only module that imports `@photostructure/sqlite`
- * (docs/decisions/0001-sqlite-engine.md). The package has the same API as node:sqlite, which could replace
- * it.
+ * SQLite access for the server. This is the only module that imports node:sqlite (docs/decisions/0001-sqlite-engine.md).
  *
- * Differences from the plain package:
  * - Files have mode 0600 and use WAL with synchronous=FULL, so a committed transaction survives a power
  *   failure.
  * - Rows are tuples, which are smaller and faster than objects and can be typed without naming every column.
- * - `get` on a write fetches all rows. Outside a transaction, SQLite commits after the last row is fetched.
- *   The package's `get` stops earlier and would hide a failed commit.
- * - Strings that contain NUL are rejected, because the package would silently truncate them.
- * - Use after `close` is rejected, because a native statement may point to a freed connection.
+ * - Strings that contain NUL are rejected, because SQLite's string functions and patterns stop at it.
  *
  * Integers are exact up to 2^53 - 1, and reading a larger one throws. Values above 2^31 are bound as REAL, so
  * declare such columns as INTEGER.
  */
 import { closeSync, constants, fsyncSync, openSync, statfsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import {
-  backup,
-  DatabaseSync,
-  type DatabaseSyncInstance,
-  type StatementSyncInstance,
-} from '@photostructure/sqlite';
+import { backup, DatabaseSync, type StatementSync } from 'node:sqlite';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from './files.ts';
@@ -60,10 +49,7 @@ export interface SqliteDatabase {
   preallocate(): void;
   /** Copies a consistent snapshot of the database to a new file (mode 0600) in the background. */
   backup(path: string): Promise<void>;
-  /**
-   * Closes the database. Idempotent. If prepared statements exist, the file descriptors stay open, without
-   * locks, until the statements are garbage collected.
-   */
+  /** Closes the database. Idempotent. */
   close(): void;
 }
 
@@ -104,7 +90,7 @@ function open(file: string, options: SqliteOptions): SqliteDatabase {
   return new Database(file, native);
 }
 
-function configure(native: DatabaseSyncInstance, cacheKiB: number): void {
+function configure(native: DatabaseSync, cacheKiB: number): void {
   // This reads the file header, so a file that is not a database fails here.
   withBusyRetries(() => native.exec('PRAGMA journal_mode = WAL'));
   native.exec(
@@ -115,25 +101,26 @@ function configure(native: DatabaseSyncInstance, cacheKiB: number): void {
   );
 }
 
-/** Maps sqlite3_errmsg messages to the error codes that callers distinguish. */
-const codesByText: readonly (readonly [text: RegExp, code: string])[] = [
-  [/^database is locked/, 'SQLITE_BUSY'],
-  [/^database table is locked/, 'SQLITE_LOCKED'],
-  [/constraint failed/, 'SQLITE_CONSTRAINT'],
-  [/^database or disk is full/, 'SQLITE_FULL'],
-  [/^database disk image is malformed/, 'SQLITE_CORRUPT'],
-  [/^file is not a database/, 'SQLITE_NOTADB'],
-];
+/** The primary result codes that callers distinguish. */
+const codeNames: Readonly<Record<number, string>> = {
+  5: 'SQLITE_BUSY',
+  6: 'SQLITE_LOCKED',
+  10: 'SQLITE_IOERR',
+  11: 'SQLITE_CORRUPT',
+  13: 'SQLITE_FULL',
+  14: 'SQLITE_CANTOPEN',
+  19: 'SQLITE_CONSTRAINT',
+  26: 'SQLITE_NOTADB',
+};
 
 /**
- * Returns the primary result code of a SQLite error, such as `SQLITE_BUSY`, or `SQLITE_ERROR` if it is
- * unknown. Returns undefined for other errors. Falls back to matching the message, because errors from the
- * package's `all` carry no result code.
+ * Returns the primary result code of a SQLite error, such as `SQLITE_BUSY`, or `SQLITE_ERROR` if callers do not
+ * distinguish it. Returns undefined for other errors.
  */
 export function sqliteCode(error: unknown): string | undefined {
   if (!(error instanceof Error && 'code' in error && error.code === 'ERR_SQLITE_ERROR')) return undefined;
-  if ('sqliteCodeName' in error && typeof error.sqliteCodeName === 'string') return error.sqliteCodeName;
-  return codesByText.find(([text]) => text.test(error.message))?.[1] ?? 'SQLITE_ERROR';
+  // The low byte of an extended result code is its primary code.
+  return ('errcode' in error ? codeNames[Number(error.errcode) & 0xff] : undefined) ?? 'SQLITE_ERROR';
 }
 
 /** Returns true if another connection holds a required lock, so a retry may succeed. */
@@ -155,10 +142,10 @@ const preallocatedBytes = 1024 ** 2;
 
 class Database implements SqliteDatabase {
   readonly file: string;
-  #native: DatabaseSyncInstance | undefined;
+  #native: DatabaseSync | undefined;
   #isPreallocated = false;
 
-  constructor(file: string, native: DatabaseSyncInstance) {
+  constructor(file: string, native: DatabaseSync) {
     this.file = file;
     this.#native = native;
   }
@@ -171,9 +158,9 @@ class Database implements SqliteDatabase {
     sql: string,
   ): SqliteStatement<Parameters, Row> {
     const reads = /^\s*(select|values|pragma|explain)\b/i.test(sql);
-    let statement: StatementSyncInstance | undefined;
+    let statement: StatementSync | undefined;
     /** Prepares the statement lazily, because a process rarely uses all the statements of its stores. */
-    const ready = (parameters: Parameters): StatementSyncInstance => {
+    const ready = (parameters: Parameters): StatementSync => {
       const native = this.#open();
       for (const value of parameters) assertNoNul(value);
       statement ??= native.prepare(sql);
@@ -182,13 +169,13 @@ class Database implements SqliteDatabase {
     // Retry on a full disk only for standalone writes. A transaction is retried as a whole.
     const withFullDiskRetry = <Result>(work: () => Result): Result =>
       reads || this.#open().isTransaction ? work() : this.#withSpace(work);
-    const all = (...parameters: Parameters): Row[] =>
-      withFullDiskRetry(() => ready(parameters).all(...parameters) as Row[]);
+    // The types of node:sqlite describe rows as objects, whatever `returnArrays` says.
+    const read = (method: 'get' | 'all', parameters: Parameters): unknown =>
+      withFullDiskRetry(() => ready(parameters)[method](...parameters));
     return {
-      get: (...parameters) =>
-        reads ? (ready(parameters).get(...parameters) as Row | undefined) : all(...parameters)[0],
-      all,
-      run: (...parameters) => withFullDiskRetry(() => ready(parameters).run(...parameters).changes),
+      get: (...parameters) => read('get', parameters) as Row | undefined,
+      all: (...parameters) => read('all', parameters) as Row[],
+      run: (...parameters) => withFullDiskRetry(() => Number(ready(parameters).run(...parameters).changes)),
     };
   }
 
@@ -247,7 +234,7 @@ class Database implements SqliteDatabase {
     this.#native = undefined;
   }
 
-  #open(): DatabaseSyncInstance {
+  #open(): DatabaseSync {
     if (!this.#native)
       throw new RyokanError(
         'unavailable',

@@ -67,7 +67,7 @@ export class ByteReader {
 
   /** Discards the next `length` bytes without buffering them. Throws `truncated()` if the stream ends first. */
   async skip(length: number, truncated = endOfStream): Promise<void> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (this.buffered === 0 && !(await this.next())) throw truncated();
       left -= this.advance(left);
     }
@@ -75,7 +75,7 @@ export class ByteReader {
 
   /** Yields the next `length` bytes in chunks without copying. Stops early at the end of the stream. */
   async *pieces(length: number): AsyncGenerator<Buffer> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (this.buffered === 0 && !(await this.next())) return;
       const piece = this.take(left);
       left -= piece.length;

@@ -15,7 +15,7 @@ export function decodeName(bytes: Buffer): string {
   // Invalid bytes are decoded as U+FFFD.
   if (!text.includes('\ufffd')) return text;
   let name = '';
-  for (let place = 0; place < bytes.length; ) {
+  for (let place = 0; place < bytes.length;) {
     const first = bytes[place] as number;
     const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
     const character = bytes.subarray(place, place + length);

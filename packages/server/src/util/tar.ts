@@ -164,7 +164,7 @@ export function decodeTarNumber(field: Buffer): number {
 export function decodePaxRecords(body: Buffer): Map<string, Buffer> | undefined {
   const records = new Map<string, Buffer>();
   const text = body.toString('latin1');
-  for (let start = 0; start < body.length; ) {
+  for (let start = 0; start < body.length;) {
     const space = text.indexOf(' ', start);
     if (space < 0) return undefined;
     const end = start + Number(text.slice(start, space));

@@ -18,7 +18,7 @@ export type PermissionTable = Readonly<Record<string, Readonly<Record<string, 0 
 export function isGranted(table: PermissionTable, path: string, privilege: string): boolean {
   const own = table[path];
   if (own) return privilege in own;
-  for (let at = path; at !== '/'; ) {
+  for (let at = path; at !== '/';) {
     at = at.slice(0, at.lastIndexOf('/')) || '/';
     const ancestor = table[at];
     if (ancestor) return ancestor[privilege] === 1;

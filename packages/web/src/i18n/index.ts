@@ -100,7 +100,7 @@ export async function switchLanguage(language: Language): Promise<void> {
   }
   const applyMessages = await loadMessages(language);
   // Loop because a page opened during the load may request more parts.
-  for (let loaded = 0; loaded < requestedParts.size; ) {
+  for (let loaded = 0; loaded < requestedParts.size;) {
     loaded = requestedParts.size;
     await Promise.all([...requestedParts].map((part) => addPart(language, part)));
   }
@@ -119,7 +119,7 @@ export function useT(): Translate {
 }
 
 /** Translate function for use outside components, such as in toasts and errors. */
-export const translate: Translate = ((key: string, values?: Record<string, string | number>) =>
+export const translate: Translate = ((key: string, values: Record<string, string | number> = {}) =>
   i18next.t(key, values)) as unknown as Translate;
 
 /** Translates a key that was built at runtime. Returns undefined if the key does not exist. */

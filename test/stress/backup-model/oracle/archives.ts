@@ -51,7 +51,7 @@ function readVma(archive: Buffer): Contents {
     const key = blobs.toString('latin1', name + 2, name + 1 + blobs.readUInt16LE(name)).replace('drive-', '');
     disks.set(id, { key, image: Buffer.alloc(Number(archive.readBigUInt64BE(entry + 8))) });
   }
-  for (let position = archive.readUInt32BE(56); position < archive.length; ) {
+  for (let position = archive.readUInt32BE(56); position < archive.length;) {
     const header = archive.subarray(position, position + 512);
     if (header.toString('latin1', 0, 4) !== 'VMAE') throw new Error(`no extent at byte ${position}`);
     position += 512;

@@ -22,7 +22,7 @@ export function readPxar(archive: Buffer): Contents {
   const byPosition = new Map<number, TreeEntry>();
   const directories: string[] = [];
   let [path, namePosition] = ['', 0];
-  for (let position = 0; position < archive.length; ) {
+  for (let position = 0; position < archive.length;) {
     const type = archive.readBigUInt64LE(position);
     const end = position + Number(archive.readBigUInt64LE(position + 8));
     if (end < position + 16 || end > archive.length) throw new Error(`invalid record at byte ${position}`);

@@ -24,7 +24,8 @@ async function run(line: string, responses: Record<string, unknown> = {}, system
       if (/\D/.test(vmid)) throw new ApiError(400, 'Parameter verification failed.');
       if (path.endsWith('/stop')) stopped.add(vmid);
       if (params['dry-run']) return { data: responses[`dry-run ${path}`] };
-      if (verb !== 'GET') changes.push(`${verb} ${path} ${new URLSearchParams(params)}`.trim());
+      const query = new URLSearchParams(Object.entries(params).map(([name, value]) => [name, String(value)]));
+      if (verb !== 'GET') changes.push(`${verb} ${path} ${query}`.trim());
       const status = stopped.has(vmid)
         ? 'stopped'
         : guests.find((guest) => String(guest.vmid) === vmid)?.status;

@@ -53,7 +53,7 @@ async function extractFile(tree: BackupTree, place: string, file: number): Promi
 async function writeContent({ entry, ranges, data }: TarMember, file: number): Promise<void> {
   let position = 0;
   const append = async (bytes: Buffer) => {
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       const { bytesWritten } = await promisify(write)(file, rest, 0, rest.length, position);
       rest = rest.subarray(bytesWritten);
       position += bytesWritten;

@@ -31,7 +31,7 @@ async function contentCrc({ entry, ranges, data }: TarMember, block: Buffer): Pr
   for (const { offset, length } of entry.type === 'file' ? ranges : []) {
     let position = offset;
     for await (const piece of data(length))
-      for (let done = 0; done < piece.length; ) {
+      for (let done = 0; done < piece.length;) {
         if (position >= start + blockBytes) {
           finishBlock();
           start = position - (position % blockBytes);

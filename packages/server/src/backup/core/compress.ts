@@ -160,7 +160,7 @@ export class CompressedFile {
   private async send(bytes: Buffer): Promise<void> {
     const { program } = this;
     if (!program) {
-      for (let offset = 0; offset < bytes.length; ) {
+      for (let offset = 0; offset < bytes.length;) {
         const { bytesWritten } = await this.file.write(bytes, offset).catch((error: unknown) => {
           throw this.failure(messageOf(error), error);
         });

@@ -109,7 +109,7 @@ async function zstdEnding(file: FileHandle, size: number): Promise<Ending> {
     const contentSizeBytes = [isSingleSegment, 2, 4, 8][descriptor >> 6] ?? 0;
     const dictionaryIdBytes = [0, 1, 2, 4][descriptor & 3] ?? 0;
     position += 5 + (1 - isSingleSegment) + dictionaryIdBytes + contentSizeBytes;
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const header = await numberAt(position, 3);
       if (header === undefined) return 'truncated';
       const isRun = ((header >> 1) & 3) === 1;

@@ -87,7 +87,7 @@ export async function dataBytesByChunk(
     const start = range * maxNbdRangeBytes;
     const queried = { offset: start, length: Math.min(maxNbdRangeBytes, size - start) };
     for await (const { offset, length, zero } of extentsIn(disk, queried))
-      for (let at = offset; !zero && at < offset + length; ) {
+      for (let at = offset; !zero && at < offset + length;) {
         const chunk = Math.floor(at / chunkSize);
         const next = Math.min(offset + length, (chunk + 1) * chunkSize);
         chunks[chunk] = (chunks[chunk] ?? 0) + next - at;

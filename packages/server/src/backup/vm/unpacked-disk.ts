@@ -83,7 +83,7 @@ async function usedDisk(file: FileHandle): Promise<ServedDisk> {
     async read(offset, length) {
       await touch();
       const data = Buffer.alloc(length);
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const { bytesRead } = await file.read(data, done, length - done, offset + done);
         if (bytesRead === 0) throw new Error('the unpacked disk is too short');
         done += bytesRead;

@@ -285,7 +285,7 @@ export class EtcdStore {
   /** Polls until `test` passes. Returns false if `deadline` passes first. */
   async #until(test: () => boolean, deadline: number): Promise<boolean> {
     const startTime = Date.now();
-    for (let wait = 1; !test(); ) {
+    for (let wait = 1; !test();) {
       const now = Date.now();
       // Poll quickly at first. Most changes arrive within a few ms, and every commit waits for this.
       if (now - startTime > 15) wait = Math.min(wait * 1.5, 20);

@@ -358,7 +358,7 @@ function storeError(file: string, error: unknown): RyokanError {
       msg`[config.noSpace] the disk is full: the configuration store '${file}' cannot be written. Delete files that are no longer needed`,
       options,
     );
-  if (code?.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB')
+  if (code === 'SQLITE_CORRUPT' || code === 'SQLITE_NOTADB')
     return new RyokanError(
       'failed',
       msg`[config.storeDamaged] the configuration store '${file}' is damaged. Stop the node and restore a backup with 'ryokan restore-config'`,

@@ -31,7 +31,7 @@ export class Font {
 
   constructor(text: Buffer) {
     this.#text = text;
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const end = text.indexOf(newline, at);
       const colon = text.indexOf(':', at);
       const code = Number.parseInt(text.toString('latin1', at, colon), 16);

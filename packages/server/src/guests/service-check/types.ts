@@ -5,8 +5,7 @@ import type { GuestServices } from '../core/guest-services.ts';
 
 /** `unknown` means that the check could not be run. Users with VM.Audit see the reason, so it has no output of the guest. */
 export type ProbeResult =
-  | { readonly outcome: 'pass' }
-  | { readonly outcome: 'fail' | 'unknown'; readonly reason: AnyText };
+  { readonly outcome: 'pass' } | { readonly outcome: 'fail' | 'unknown'; readonly reason: AnyText };
 
 export type PortProbe =
   | { readonly kind: 'tcp'; readonly port: number }

@@ -257,7 +257,7 @@ async function settle(simulation: Simulation): Promise<void> {
       [...world.running].map(([sid, nodes]) => [sid, ...nodes]),
     ]);
   let last = '';
-  for (const end = world.time + maxRecoverySeconds; world.time < end; ) {
+  for (const end = world.time + maxRecoverySeconds; world.time < end;) {
     await simulation.runUntil(Math.min(end, world.time + stableSeconds));
     const now = state();
     if (now === last) return;

@@ -49,7 +49,7 @@ export async function withStreamPipe<T>(
 /** Produces the next piece while the program reads the previous one. `content` must not reuse its buffers. */
 async function writeContent(pipe: FileHandle, content: AsyncIterable<Buffer>): Promise<void> {
   const write = async (bytes: Buffer) => {
-    for (let offset = 0; offset < bytes.length; ) offset += (await pipe.write(bytes, offset)).bytesWritten;
+    for (let offset = 0; offset < bytes.length;) offset += (await pipe.write(bytes, offset)).bytesWritten;
   };
   let written = Promise.resolve();
   try {

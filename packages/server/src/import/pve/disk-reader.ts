@@ -120,7 +120,7 @@ async function* readFrames(command: SshCommand, range: ByteRange): AsyncGenerato
   // ssh delivers small pieces, each of which would pass through every layer of the copy.
   const buffer = Buffer.allocUnsafeSlow(Math.min(range.length, maxPieceBytes));
   command.write(`read ${range.offset} ${range.length}\n`);
-  for (let left = range.length; left > 0; ) {
+  for (let left = range.length; left > 0;) {
     const header = await readExactly(command, 9);
     const kind = header.toString('latin1', 0, 1);
     const length = Number(header.readBigUInt64BE(1));

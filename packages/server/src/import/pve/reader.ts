@@ -25,9 +25,7 @@ export interface VolumeAddress {
 }
 
 export type FileRequest =
-  | 'archive'
-  | 'stamps'
-  | { readonly options: readonly string[]; readonly input: AsyncIterable<Buffer> };
+  'archive' | 'stamps' | { readonly options: readonly string[]; readonly input: AsyncIterable<Buffer> };
 
 const perl = ['perl', '-'];
 const tarOptions = [...createOptions, '--blocking-factor=128', '--anchored'];

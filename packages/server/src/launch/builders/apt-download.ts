@@ -55,7 +55,7 @@ const isLibraryOrKernel = (name: string) => /^(?:z?lib|linux-(?:image|binary|mod
 async function resolvePackages(apt: Apt, names: readonly string[]): Promise<DebianPackage[]> {
   const found: DebianPackage[] = [];
   const seen = new Set(names);
-  for (let next = names; next.length > 0; ) {
+  for (let next = names; next.length > 0;) {
     const candidates = parseCandidates(await apt('apt-cache', ['show', '--no-all-versions', ...next]));
     found.push(...candidates.map(({ info }) => info));
     const wanted = candidates

@@ -55,7 +55,7 @@ async function copyInto(source: string, target: string, offset: number): Promise
   const to = await open(target, 'r+');
   try {
     const block = Buffer.alloc(mebibyte);
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const { bytesRead } = await from.read(block, 0, block.length, position);
       if (bytesRead === 0) return;
       const part = block.subarray(0, bytesRead);

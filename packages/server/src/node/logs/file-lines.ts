@@ -22,7 +22,7 @@ export async function* linesBefore(path: string, before = Infinity): AsyncGenera
   if (!file) return;
   try {
     const buffer = Buffer.allocUnsafe(chunkBytes);
-    for (let to = Math.min(before, (await file.stat()).size); to > 0; ) {
+    for (let to = Math.min(before, (await file.stat()).size); to > 0;) {
       const from = Math.max(0, to - chunkBytes);
       const bytes = buffer.subarray(0, (await file.read(buffer, 0, to - from, from)).bytesRead);
       const lines: FileLine[] = [];

@@ -122,7 +122,7 @@ test('returns every entry once when pages end among entries of the same second',
     for (const text of ['x', 'y', 'z']) db.events.add({ kind: 'ha', severity: 'info', text, guests: [] });
   }
   const paged: TimelineEntry[] = [];
-  for (let query: Partial<TimelineQuery> | undefined = {}; query; ) {
+  for (let query: Partial<TimelineQuery> | undefined = {}; query;) {
     const { entries, next } = await read(admin, { ...query, limit: 2 });
     paged.push(...entries);
     query = next === undefined ? undefined : { before: next };

@@ -61,7 +61,7 @@ async function withTargets(
       !taken.includes(idOf(file)) && !usersOf(idOf(file)).some((user) => user.isSameVolume);
     let file = image.file.replace(`-${image.vmid}-`, `-${vmid}-`);
     const prefix = /^(?:base|basevol|subvol)(?=-)/.exec(file)?.[0] ?? 'vm';
-    for (const tried = taken.map((volid) => volid.replace(/^.*[:/]/, '')); !isFree(file); ) {
+    for (const tried = taken.map((volid) => volid.replace(/^.*[:/]/, '')); !isFree(file);) {
       tried.push(file);
       file = `${prefix}-${vmid}-disk-${freeDiskNumber(vmid, tried)}${imageExtension(image.file)}`;
     }

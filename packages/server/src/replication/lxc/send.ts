@@ -27,7 +27,7 @@ const tempSnapshotName = 'replication';
 
 /** If the stream of a volume fails, the target rolls back, and the run starts again with rsync for that volume. */
 export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> {
-  for (const refused: string[] = []; ; ) {
+  for (const refused: string[] = []; ;) {
     try {
       return await attemptRun(outgoing, refused);
     } catch (error) {

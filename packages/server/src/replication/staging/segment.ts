@@ -140,7 +140,7 @@ export async function withSegmentParts(
   if (!(await volumeExists(services, volid))) throw new LostSegmentError(volid);
   await withImage(await services.storage.imageSource(volid), serveOptions(services, volid, task), (disk) => {
     async function* payloads(): AsyncGenerator<Buffer> {
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const payload = await readFrame(disk, key, offset);
         if (!payload && offset < bytes) throw new LostSegmentError(volid);
         if (!payload) return;

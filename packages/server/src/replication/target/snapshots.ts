@@ -25,7 +25,7 @@ export function replicaSnapshots(
   // Depth in the snapshot tree breaks ties between snapshots taken in the same second.
   const depthOf = (name: string): number => {
     const seen = new Set<string>();
-    for (let next: string | undefined = name; next !== undefined && !seen.has(next); )
+    for (let next: string | undefined = name; next !== undefined && !seen.has(next);)
       next = snapshots[seen.add(next) && next]?.parent;
     return seen.size;
   };

@@ -63,9 +63,9 @@ export class FixedIndex {
       const [start, end] = [chunk * digestSize, (chunk + count) * digestSize];
       return digests.compare(digests, start - digestSize, end - digestSize, start, end) === 0;
     };
-    for (let first = from; first < to; ) {
+    for (let first = from; first < to;) {
       let next = first + 1;
-      for (let step = 1; step > 0 && next < to; ) {
+      for (let step = 1; step > 0 && next < to;) {
         step = Math.min(step, to - next);
         if (continuesRun(next, step)) [next, step] = [next + step, step * 2];
         else step >>= 1;

@@ -24,7 +24,7 @@ export class StoredDisk implements ServedDisk {
 
   async read(offset: number, length: number): Promise<Buffer> {
     const result = Buffer.alloc(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const chunk = Math.floor((offset + done) / chunkSize);
       const begin = offset + done - this.index.offsetOf(chunk);
       const part = Math.min(length - done, this.index.lengthOf(chunk) - begin);

@@ -111,7 +111,7 @@ test.each([1021, 65_536])(
     const data = createHash('shake128', { outputLength: 6 * mib }).digest();
     const chunker = new Chunker();
     const ends: number[] = [];
-    for (let offset = 0; offset < data.length; ) {
+    for (let offset = 0; offset < data.length;) {
       const end = chunker.cut(data.subarray(offset, offset + size));
       offset += end ?? size;
       if (end !== undefined) ends.push(offset);

@@ -101,7 +101,7 @@ export const requireFileChain = (image: string): Promise<string[]> => followChai
 
 async function followChain(image: string, mayBack: BackingRule): Promise<string[]> {
   const chain: string[] = [];
-  for (let layer = image; ; ) {
+  for (let layer = image; ;) {
     // The program that opens the image reports a file that is missing or damaged.
     const header = await readImageHeader(layer, 'qcow2').catch(() => undefined);
     if (header?.hasDataFile) throw foreignFileError(layer, 'data-file');

@@ -75,7 +75,7 @@ export function sendMismatches({ disk, signal, send }: BlockSource, input: ByteR
   let other: Pick<DiskPart, 'digest' | 'count'> = { digest: Buffer.alloc(0), count: 0 };
   return digestParts(disk, signal, async ({ digest, count, ...block }) => {
     const partBytes = block.length / count;
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       if (other.count === 0) other = await readDigests(input);
       const common = Math.min(count - done, other.count);
       const range = { offset: block.offset + done * partBytes, length: common * partBytes };

@@ -26,8 +26,7 @@ import { PoolMembers } from './pool-members.tsx';
 
 type Pool = ResultOf<typeof poolList>[number];
 type Open =
-  | { readonly kind: 'members' | 'permissions' | 'remove'; readonly pool: string }
-  | { readonly kind: 'add' };
+  { readonly kind: 'members' | 'permissions' | 'remove'; readonly pool: string } | { readonly kind: 'add' };
 
 export default function Pools() {
   const t = useT();

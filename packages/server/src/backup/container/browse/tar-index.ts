@@ -57,7 +57,7 @@ export class TarIndex {
   async *withChecksums(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     let position = 0;
     for await (const piece of pieces) {
-      for (let rest = piece; rest.length > 0; ) {
+      for (let rest = piece; rest.length > 0;) {
         const block = Math.floor(position / checkedBlockBytes);
         const part = rest.subarray(0, (block + 1) * checkedBlockBytes - position);
         this.checksums[block] = crc32(part, this.checksums[block] ?? 0);

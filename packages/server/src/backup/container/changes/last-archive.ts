@@ -231,7 +231,7 @@ export class ContainerChanges implements LastArchive {
 }
 
 async function* contentOf(file: FileHandle): AsyncGenerator<Buffer> {
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(256 * 1024), position });
     if (bytesRead === 0) return;
     position += bytesRead;

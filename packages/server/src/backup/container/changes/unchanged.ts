@@ -83,7 +83,7 @@ export async function writeNames(names: string, parts: readonly ListedPart[]): P
 
 async function copyBytes(source: FileHandle, from: number, to: number, target: FileHandle): Promise<void> {
   const buffer = Buffer.allocUnsafe(Math.min(1024 ** 2, to - from));
-  for (let place = from; place < to; ) {
+  for (let place = from; place < to;) {
     const { bytesRead } = await source.read(buffer, 0, Math.min(buffer.length, to - place), place);
     if (bytesRead === 0) throw new Error('the list of files is too short');
     await target.writeFile(buffer.subarray(0, bytesRead));

@@ -48,7 +48,7 @@ export class Exclusions {
   covers(path: string, isFolder: boolean): boolean {
     const rules: ExcludeRule[] = [];
     let nearest: string | undefined;
-    for (let folder = path; folder !== ''; ) {
+    for (let folder = path; folder !== '';) {
       folder = parentOf(folder);
       nearest ??= this.untouched.get(folder);
       rules.unshift(...(this.local.get(folder) ?? []));

@@ -100,7 +100,7 @@ export async function* readPxar(
 ): AsyncGenerator<FoundFile> {
   const folders = parent === undefined ? [] : [parent];
   let file = parent === undefined ? new FileBuilder('') : undefined;
-  for (let place = start; place < end; ) {
+  for (let place = start; place < end;) {
     const head = archive.readIfLoaded(place, recordHeader) ?? (await archive.read(place, recordHeader));
     const type = typeNames.get(head.readBigUInt64LE(0));
     const length = Number(head.readBigUInt64LE(8)) - recordHeader;

@@ -41,7 +41,7 @@ export class Spool implements ArchiveOutput {
   async *read(): AsyncGenerator<Buffer> {
     yield* this.head.splice(0);
     for (const { handle, length } of this.files.values())
-      for (let position = 0; position < length; ) {
+      for (let position = 0; position < length;) {
         const buffer = Buffer.allocUnsafe(Math.min(pieceBytes, length - position));
         const { bytesRead } = await handle.read({ buffer, position });
         if (bytesRead === 0) throw new Error('the temporary archive is truncated');

@@ -177,7 +177,7 @@ async function writeZeros(file: number, ranges: readonly Slice[]): Promise<void>
   const { size } = await promisify(fstat)(file);
   const zeros = Buffer.alloc(1024 ** 2);
   for (const { offset, length } of ranges)
-    for (let position = offset, end = Math.min(size, offset + length); position < end; )
+    for (let position = offset, end = Math.min(size, offset + length); position < end;)
       position += (await promisify(write)(file, zeros, 0, Math.min(zeros.length, end - position), position))
         .bytesWritten;
 }

@@ -60,7 +60,7 @@ export class XfsImage {
     const root = uint64(this.superblock, 56);
     const names = path.split('/');
     let current = root;
-    for (let symlinks = 0; names.length > 0; ) {
+    for (let symlinks = 0; names.length > 0;) {
       const name = names.shift();
       if (!name || name === '.') continue;
       const number = (await this.entriesOf(current)).get(name);
@@ -199,7 +199,7 @@ function* blockEntries(block: Buffer, headerBytes: number, typeBytes: number): G
   // A directory of one block has its hash index at the end of that block.
   const hasIndex = /^XD(?:2B|B3)/.test(block.toString('latin1', 0, 4));
   const end = block.length - (hasIndex ? 8 + 8 * block.readUInt32BE(block.length - 8) : 0);
-  for (let offset = headerBytes; offset < end; ) {
+  for (let offset = headerBytes; offset < end;) {
     if (block.readUInt16BE(offset) === 0xffff) {
       offset += Math.max(8, block.readUInt16BE(offset + 2));
       continue;

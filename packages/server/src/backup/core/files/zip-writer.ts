@@ -66,7 +66,7 @@ export class ZipWriter {
     const source = this.entries.get(first);
     if (!source) throw new Error(`'${path}' is a hard link to '${first}', which is missing`);
     await this.addEntry({ ...source, path }, async () => {
-      for (let done = 0; done < source.packed; ) {
+      for (let done = 0; done < source.packed;) {
         const buffer = Buffer.allocUnsafe(Math.min(zeros.length, source.packed - done));
         const { bytesRead } = await this.file.read(buffer, 0, buffer.length, source.dataOffset + done);
         if (bytesRead === 0) throw new Error('the zip archive is too short');
@@ -116,7 +116,7 @@ export class ZipWriter {
   }
 
   private async writeAt(position: number, bytes: Buffer): Promise<void> {
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += (await this.file.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
   }
 }

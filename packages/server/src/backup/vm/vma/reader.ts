@@ -148,7 +148,7 @@ function assertValidExtent(bytes: ByteReader, head: Buffer, { uuid }: VmaHeader)
  * early.
  */
 async function readBlocks(bytes: ByteReader, mask: number, cluster: Buffer): Promise<boolean> {
-  for (let block = 0; block < blocksInCluster; ) {
+  for (let block = 0; block < blocksInCluster;) {
     const present = (mask >> block) & 1;
     let end = block + 1;
     while (end < blocksInCluster && ((mask >> end) & 1) === present) end++;

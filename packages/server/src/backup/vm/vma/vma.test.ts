@@ -130,7 +130,7 @@ function readLikeProxmox(bytes: Buffer): {
     if (text(at) !== '') devices.set(device, { name: text(at), size: length, content });
   }
   const seen = new Set<string>();
-  for (let at = size; at < bytes.length; ) {
+  for (let at = size; at < bytes.length;) {
     const extent = bytes.subarray(at, at + 512);
     expect([extent.toString('latin1', 0, 4), extent.readUInt16BE(4)]).toEqual(['VMAE', 0]);
     expect(extent.subarray(8, 24)).toEqual(bytes.subarray(8, 24));

@@ -76,7 +76,7 @@ export async function spaceForCopy(services: GuestServices, plan: CopyPlan): Pro
  */
 export async function bytesToCopy(services: GuestServices, volume: Volume): Promise<number> {
   let used = 0;
-  for (let layer: Volume | undefined = volume; layer; ) {
+  for (let layer: Volume | undefined = volume; layer;) {
     used += layer.used;
     layer = layer.parent === undefined ? undefined : await services.storage.info(layer.parent);
   }

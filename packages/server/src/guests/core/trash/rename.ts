@@ -64,7 +64,7 @@ async function relinkClones(
     if (!(await findVolume(storage, clone))) continue;
     const { storage: id, name } = parseVolumeId(clone);
     // The layers of snapshots lie between the clone and its base.
-    for (let layer = (await storage.driver(id)).path(name); ; ) {
+    for (let layer = (await storage.driver(id)).path(name); ;) {
       const backing = (await readImageHeader(layer, 'qcow2'))?.backingFile;
       if (backing === undefined) break;
       await forgetBase(layer);

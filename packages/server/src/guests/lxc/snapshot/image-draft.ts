@@ -77,14 +77,14 @@ async function copyDifferences(
         readFully(target, buffers[1].subarray(0, length), position),
       ]);
       for (const { offset, data } of differingBlocks(position, present, wanted))
-        for (let done = 0; done < data.length; )
+        for (let done = 0; done < data.length;)
           done += (await target.write(data, done, data.length - done, offset + done)).bytesWritten;
     }
   }
 }
 
 async function readFully(file: FileHandle, buffer: Buffer, position: number): Promise<Buffer> {
-  for (let done = 0; done < buffer.length; ) {
+  for (let done = 0; done < buffer.length;) {
     const { bytesRead } = await file.read(buffer, done, buffer.length - done, position + done);
     if (bytesRead === 0) throw new Error('the image has shrunk during its copy');
     done += bytesRead;

@@ -67,7 +67,7 @@ class DeviceWrites {
     const { written, blockBytes } = this;
     const isComplete = !this.hasGaps && this.tracedSectors >= counted - this.countedAtStart;
     const ranges: ByteRange[] = [];
-    for (let first = written.indexOf(1); first >= 0; ) {
+    for (let first = written.indexOf(1); first >= 0;) {
       const next = written.indexOf(0, first);
       const end = next < 0 ? written.length : next;
       ranges.push({ start: first * blockBytes, end: end * blockBytes });

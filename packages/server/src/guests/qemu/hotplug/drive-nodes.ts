@@ -24,7 +24,7 @@ export async function releaseVolume(qmp: QmpClient, key: string): Promise<void> 
   let names = await driveNodeNames(qmp, key);
   // Repeat until nothing changes. A node cannot be deleted before its parents, and deleting a node also
   // removes the children that were created with it.
-  for (let progress = true; progress && names.length > 0; ) {
+  for (let progress = true; progress && names.length > 0;) {
     const before = names.length;
     for (const name of names) await ignoreQmpError(qmp.execute('blockdev-del', { 'node-name': name }));
     names = await driveNodeNames(qmp, key);

@@ -45,7 +45,7 @@ async function fingerprintsOf({ source, format }: ImageSource): Promise<string[]
   if (source.driver !== 'file' || !['raw', 'qcow2', 'luks'].includes(format)) return undefined;
   const mounts = await readMounts();
   const fingerprints: string[] = [];
-  for (let path = String(source.filename); fingerprints.length < maxChainLength; ) {
+  for (let path = String(source.filename); fingerprints.length < maxChainLength;) {
     const real = await realpath(path).catch(() => undefined);
     if (real === undefined || !isOnTrustedFileSystem(mounts, real)) return undefined;
     const stats = await stat(real, { bigint: true });

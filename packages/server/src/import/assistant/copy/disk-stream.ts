@@ -89,7 +89,7 @@ async function* partsOf(
   let filled = 0;
   for await (const item of content) {
     const total = typeof item === 'number' ? item : item.length;
-    for (let left = total; left > 0; ) {
+    for (let left = total; left > 0;) {
       if (typeof item === 'number' && filled === 0 && left >= partSize) {
         const length = Math.min(left - (left % partSize), maxNbdRangeBytes);
         yield { offset, length };

@@ -98,7 +98,7 @@ export class ServerBackup implements StoredBackup {
    * backup for hours.
    */
   private async get(call: string, query: Readonly<Record<string, string>>): Promise<Buffer> {
-    for (const backoff = new Backoff(this.retries); ; ) {
+    for (const backoff = new Backoff(this.retries); ;) {
       let { session } = this;
       try {
         if (session.isClosed && !this.isClosed) await this.reconnect();

@@ -257,7 +257,7 @@ export class ServerDatastore implements Datastore {
 
   /** A snapshot stays locked until the server's task ends, which is shortly after our session has closed. */
   private async withLockRetry<T>(work: () => Promise<T>): Promise<T> {
-    for (const backoff = new Backoff({ ...this.options.retries, budgetMs: lockRetryBudgetMs }); ; ) {
+    for (const backoff = new Backoff({ ...this.options.retries, budgetMs: lockRetryBudgetMs }); ;) {
       try {
         return await work();
       } catch (error) {

@@ -144,7 +144,7 @@ export class S3Client implements ObjectStore {
   }
 
   async *listPages(prefix: string): AsyncGenerator<StoredObject[]> {
-    for (let token: string | undefined = ''; token !== undefined; ) {
+    for (let token: string | undefined = ''; token !== undefined;) {
       const next: Record<string, string> = token === '' ? {} : { 'continuation-token': token };
       const query = { 'list-type': '2', 'encoding-type': 'url', prefix, ...next };
       const page = parseListPage((await this.send({ method: 'GET', key: '', query }, [200])).body);
@@ -160,7 +160,7 @@ export class S3Client implements ObjectStore {
    * Sends a request and retries if the connection fails or the service is busy. All requests are idempotent.
    */
   private async send(request: S3Request, expected: readonly number[]): Promise<S3Response> {
-    for (const backoff = new Backoff(this.retries); ; ) {
+    for (const backoff = new Backoff(this.retries); ;) {
       request.beforeAttempt?.();
       const result = await this.sendOnce(request).catch(async (error: unknown) => {
         if (!(error instanceof CertificateError) && (await backoff.wait())) return undefined;

@@ -187,7 +187,7 @@ class BackupReader {
   ): Promise<Buffer> {
     const { node, backup, options, closed } = this;
     const params = { node, storage: options.storage, backup, ...query };
-    for (const backoff = new Backoff(options.retries ?? defaultRetries); ; ) {
+    for (const backoff = new Backoff(options.retries ?? defaultRetries); ;) {
       try {
         return await this.client.download(method, params, closed.signal);
       } catch (error) {

@@ -38,7 +38,7 @@ beforeAll(async () => {
     platform: 'node',
     format: 'esm',
     // Native modules cannot be bundled.
-    external: ['koffi', '@photostructure/sqlite'],
+    external: ['koffi'],
     logLevel: 'error',
   });
   await symlink(join(process.cwd(), 'node_modules'), join(folder, 'node_modules'));

@@ -61,7 +61,7 @@ async function clientOf(reply: Buffer | undefined, onRequest = () => {}) {
     socket.write(
       Buffer.concat([Buffer.from('NBDMAGICIHAVEOPT'), hex('0003'), optionAck, optionAck, optionAck]),
     );
-    socket.on('data', (data) => {
+    socket.on('data', (data: Buffer) => {
       if (!data.includes(hex('2560951300000000'))) return;
       if (reply) socket.end(reply);
       else onRequest();

@@ -173,7 +173,7 @@ export class NbdClient {
   /** Sends an option and returns true if the server accepted it. */
   private *option(option: number, data: Buffer): Parser<boolean> {
     this.socket.write(Buffer.concat([Buffer.from(magics.option), encodeUint32s(option, data.length), data]));
-    for (let contexts = 0; ; ) {
+    for (let contexts = 0; ;) {
       const head = yield* nextBytes(20);
       if (head.readBigUInt64BE(0) !== optionReply)
         throw new Error('the NBD server does not keep to the protocol');

@@ -85,7 +85,7 @@ export class Qcow2Writer {
       this.l2Tables.clear();
     }
     const ranges: { position: number; length: number }[] = [];
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const [cluster, inCluster] = [
         Math.floor((offset + done) / clusterBytes),
         (offset + done) % clusterBytes,
@@ -138,7 +138,7 @@ export class Qcow2Writer {
   private async writeRefcounts(): Promise<void> {
     if (this.countedEnd === this.end) return;
     // A new refcount block moves the end, and so gets its own refcount.
-    for (let cluster = this.countedEnd / clusterBytes; cluster * clusterBytes < this.end; ) {
+    for (let cluster = this.countedEnd / clusterBytes; cluster * clusterBytes < this.end;) {
       const index = Math.floor(cluster / refcountsInBlock);
       const offset = readOffset(this.refcountTable.entries, index * 8);
       const block = offset

@@ -43,7 +43,7 @@ class TarFile {
 
   private async write(bytes: Buffer, position: number): Promise<void> {
     await this.takeSpace(bytes.length);
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += (await this.file.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
   }
 

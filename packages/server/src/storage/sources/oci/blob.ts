@@ -26,7 +26,7 @@ export const wholeFile = async (file: FileHandle): Promise<Blob> => ({
 
 export async function readBlob({ file, start, size }: Blob): Promise<Buffer> {
   const buffer = Buffer.allocUnsafe(size);
-  for (let done = 0; done < size; ) {
+  for (let done = 0; done < size;) {
     const { bytesRead } = await file.read(buffer, done, size - done, start + done);
     if (bytesRead === 0) throw damaged('the file ends too early');
     done += bytesRead;

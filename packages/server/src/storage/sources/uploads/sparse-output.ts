@@ -45,7 +45,7 @@ export class SparseOutput {
     for (const { offset, length, data } of splitAtZeros(this.size, bytes)) {
       if (!data) continue;
       await this.claim(length);
-      for (let done = 0; done < length; )
+      for (let done = 0; done < length;)
         done += (await this.file.write(data, done, length - done, offset + done)).bytesWritten;
     }
     this.size += bytes.length;

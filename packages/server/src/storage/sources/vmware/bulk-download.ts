@@ -50,7 +50,7 @@ class Receiver {
 
   /** A connection through a proxy cannot read into the buffers, and emits its data instead. */
   private copy(socket: Socket, data: Buffer): void {
-    for (let offset = 0; offset < data.length; ) {
+    for (let offset = 0; offset < data.length;) {
       const count = data.copy(this.onread.buffer(), 0, offset);
       offset += count;
       if (!this.onread.callback(count)) socket.pause();

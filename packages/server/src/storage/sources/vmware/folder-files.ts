@@ -30,7 +30,7 @@ export function folderFiles(root: string, signal?: AbortSignal): VmFiles {
     const buffer = Buffer.allocUnsafe(Math.min(chunkBytes, end - offset));
     const handle = await openWithin(root, path);
     try {
-      for (let position = offset; position < end; ) {
+      for (let position = offset; position < end;) {
         signal?.throwIfAborted();
         const { bytesRead } = await handle.read(buffer, 0, Math.min(buffer.length, end - position), position);
         if (bytesRead === 0) throw truncatedFile(path);

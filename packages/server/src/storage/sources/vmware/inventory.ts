@@ -49,7 +49,7 @@ export async function listDatacenters(client: VsphereClient): Promise<Datacenter
   const datacenters: Datacenter[] = [];
   for (const object of await client.list('Datacenter', ['name', 'parent'])) {
     const names = [textOf(object, 'name')];
-    for (let id = textOf(object, 'parent'); id !== '' && id !== root.id && names.length < 32; ) {
+    for (let id = textOf(object, 'parent'); id !== '' && id !== root.id && names.length < 32;) {
       const folder = { id, properties: await client.properties({ type: 'Folder', id }, ['name', 'parent']) };
       names.unshift(textOf(folder, 'name'));
       id = textOf(folder, 'parent');

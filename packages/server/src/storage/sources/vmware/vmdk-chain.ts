@@ -47,7 +47,7 @@ export async function resolveChain(files: VmFiles, top: string): Promise<VmdkCha
   const layers: VmdkLayer[] = [];
   let expectedId: number | undefined;
   let extentCount = 0;
-  for (let path = top; ; ) {
+  for (let path = top; ;) {
     if (layers.length >= maxLayers || layers.some((layer) => layer.path === path)) throw invalidDisk(top);
     const { parent, parentId, ...layer } = await readLayer(files, path);
     if (expectedId !== undefined && layer.contentId !== expectedId)

@@ -148,7 +148,7 @@ export async function visitGrains(
       continue;
     }
     const table = await readRange(file, position, tableEntries * entryBytes);
-    for (let offset = from; offset < to; ) {
+    for (let offset = from; offset < to;) {
       const within = offset % grainBytes;
       const next = Math.min(to, offset - within + grainBytes);
       const location = layout.grain(table, Math.floor((offset - base) / grainBytes) * entryBytes);

@@ -33,8 +33,7 @@ import { JobGuests } from './job-guests.tsx';
 import { RunBadge, RunsDialog } from './job-runs.tsx';
 
 type OpenDialog =
-  | { readonly dialog: 'add' }
-  | { readonly dialog: 'edit' | 'remove' | 'runs'; readonly job: BackupJob };
+  { readonly dialog: 'add' } | { readonly dialog: 'edit' | 'remove' | 'runs'; readonly job: BackupJob };
 
 /** Polling interval for the results, which change without an event when a node does not report. */
 const everyMs = 5000;

@@ -9,14 +9,7 @@ import { confirmText, runAction } from './guest-run.ts';
 export type FormAction = 'clone' | 'migrate' | 'template' | 'saveImage' | 'hibernate' | 'remove';
 
 export type BulkAction =
-  | PowerAction
-  | 'snapshot'
-  | 'backup'
-  | 'tags'
-  | 'pool'
-  | 'rollback'
-  | 'migrate'
-  | 'remove';
+  PowerAction | 'snapshot' | 'backup' | 'tags' | 'pool' | 'rollback' | 'migrate' | 'remove';
 
 export type GuestDialogRequest =
   | { readonly action: PowerAction | FormAction; readonly guest: Guest }

@@ -24,16 +24,7 @@ interface Props {
 }
 
 type TextKey =
-  | 'macro'
-  | 'iface'
-  | 'source'
-  | 'dest'
-  | 'proto'
-  | 'dport'
-  | 'sport'
-  | 'icmp-type'
-  | 'log'
-  | 'comment';
+  'macro' | 'iface' | 'source' | 'dest' | 'proto' | 'dport' | 'sport' | 'icmp-type' | 'log' | 'comment';
 
 function unusedFields(macro = '', proto = ''): readonly TextKey[] {
   if (macro !== '') return ['proto', 'dport', 'sport', 'icmp-type'];

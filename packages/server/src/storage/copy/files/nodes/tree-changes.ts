@@ -119,7 +119,7 @@ function renameTracker(): (entry: TreeEntry) => boolean {
 
 function includesSorted(values: Float64Array, value: number): boolean {
   let low = 0;
-  for (let high = values.length; low < high; ) {
+  for (let high = values.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((values[middle] ?? 0) < value) low = middle + 1;
     else high = middle;
