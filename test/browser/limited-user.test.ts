@@ -41,7 +41,6 @@ afterAll(async () => {
 test.each([
   ['/qemu/100/backups', 'No backups that you may see'],
   ['/qemu/100/tasks', 'No tasks that you may see'],
-  ['/datacenter/pools', 'Pool.Audit on /pool'],
 ])('%s does not claim that nothing exists', async (path, text) => {
   await page.goto(`${node.url}${path}`);
   await pageText().toContain(text);

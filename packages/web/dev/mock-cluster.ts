@@ -32,6 +32,8 @@ export const clusterRoutes: readonly Route[] = [
           node: 'pve1',
           method,
           path,
+          route: path.replace(/pve\d/, '{node}').replace(/\d{3}/, '{vmid}'),
+          ...(path.endsWith('/start') ? { 'task-type': 'qmstart' } : {}),
           user,
           result,
           params,

@@ -210,6 +210,7 @@ export const nodeRoutes: readonly Route[] = [
     'GET /nodes/([^/]+)/(?:qemu|lxc)/(\\d+)/connection',
     () => ok({ state: 'ready', address: '192.0.2.10', command: 'ssh root@192.0.2.10' }),
   ],
+  ['GET /nodes/([^/]+)/address-check', () => ok({})],
   ['GET /nodes/([^/]+)/(?:qemu|lxc)/(\\d+)/addresses', () => ok({ addresses: [], forwards: [] })],
   [
     'GET /nodes/([^/]+)/network/nat-bridge',

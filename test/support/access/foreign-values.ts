@@ -230,6 +230,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'authid challenge code confirmation-password id otp password redirect-url state tfa-challenge totp username value vncticket',
   'ports of the node, which need Sys.Modify or a delegated range: port-forwards.test.ts':
     'guest-port port node-address',
+  'the user that a task is listed under, which only other nodes can state': 'started-by',
   'the node that does it': 'node nodes target target_node proxy',
   'bridges of another cluster, and those of a guest that arrives, whose rights are asked with its configuration':
     'target-bridge bridges',

@@ -24,6 +24,11 @@ const predicateCheck = (what: Text, ok: (text: string) => boolean): Check => {
   return (text) => (ok(text) ? undefined : notValid(what));
 };
 
+const tag: Check = (text) =>
+  /^[a-zA-Z0-9_][a-zA-Z0-9_\-+.]*$/.test(text)
+    ? undefined
+    : msg`[format.tagRule] invalid characters in tag '${text.slice(0, 64)}'. Use a-z, 0-9 and _, and after the first character also - + and the period`;
+
 const vmid: Check = (text) =>
   /^[1-9][0-9]{2,8}$/.test(text) ? undefined : notValid(msg`[format.vmId] VM ID`);
 
@@ -125,7 +130,7 @@ const formats = new Map<string, Check>([
       /^[a-zA-Z][a-zA-Z0-9_]{1,20}([:.]\d+)?$/,
     ),
   ],
-  ['pve-tag', patternCheck(msg`[format.tag] tag`, /^[a-zA-Z0-9_][a-zA-Z0-9_\-+.]*$/)],
+  ['pve-tag', tag],
   [
     'pve-startup-order',
     patternCheck(

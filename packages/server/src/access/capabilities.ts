@@ -20,7 +20,7 @@ const areas: Readonly<Record<string, readonly string[]>> = {
 
 /** A privilege on a pool applies to the pool's guests and storages. */
 const poolAreas: Readonly<Record<string, readonly string[]>> = {
-  vms: ['VM.', 'Permissions.Modify', 'Pool.Teach'],
+  vms: ['VM.', 'Permissions.Modify', 'Pool.Teach', 'Pool.Allocate'],
   storage: ['Datastore.', 'Permissions.Modify'],
 };
 

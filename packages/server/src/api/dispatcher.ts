@@ -140,7 +140,12 @@ export interface DispatcherParts {
    */
   readonly redirect?: (method: Method, params: Record<string, unknown>) => Redirection | undefined;
   /** Returns the result of a successful call with notes on its settings. See policy/notes.ts. */
-  readonly withNotes?: (method: Method, params: Record<string, unknown>, result: unknown) => unknown;
+  readonly withNotes?: (
+    method: Method,
+    params: Record<string, unknown>,
+    result: unknown,
+    call: Call,
+  ) => unknown;
 }
 
 export class Dispatcher {
@@ -360,12 +365,13 @@ export class Dispatcher {
     const redirection = this.parts.redirect?.(method, params);
     if (redirection) return this.startRedirectedTask(redirection, call, { head, format, trail }, extra);
     const reply = (value: unknown) =>
-      success(withUndoId(call, this.parts.withNotes?.(method, params, value) ?? value), format);
+      success(withUndoId(call, this.parts.withNotes?.(method, params, value, call) ?? value), format);
     if (entry.kind === 'task') {
       const undo = (await entry.handler.check?.(params, call)) ?? [];
       if (head.upload?.phase === 'begin') return success(null, format);
       const id = entry.handler.taskId?.(params);
-      const upid = await this.services.tasks.start(method, params, call.user, undo, id);
+      const user = entry.handler.taskUser?.(params) ?? call.user;
+      const upid = await this.services.tasks.start(method, params, user, undo, id);
       trail.upid = upid;
       const { buildResponse: answer } = entry.handler;
       const data = answer ? await answer(upid, params, call) : upid;

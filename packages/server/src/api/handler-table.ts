@@ -2,12 +2,14 @@
  * Maps API method definitions to their handlers. The daemon uses the table to dispatch calls, and workers use
  * it to run tasks. Both build it from the same `<area>Handlers` functions.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { Action } from '../config-store/action.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import type { TaskUser } from '../tasks/tasks.ts';
 import type { UndoRecord } from '../tasks/undo.ts';
 
 /** The caller, with the details of its request and connection. */
@@ -122,6 +124,8 @@ export interface TaskHandler<M extends Method> {
   readonly plan?: Plan<M>;
   /** Returns the ID field of the UPID if no parameter holds it. Runs after `check`. */
   readonly taskId?: (params: ParamsOf<M>) => string;
+  /** Replaces the caller as the user of the task. Only for methods that are reserved for root. */
+  readonly taskUser?: (params: ParamsOf<M>) => TaskUser;
   /** Runs in a worker process. If it throws, the error becomes the task's exit status. */
   readonly run: (params: ParamsOf<M>, task: TaskContext) => Promise<void>;
   /** Builds the response once the task is visible. By default the response is the UPID. */

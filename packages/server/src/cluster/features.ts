@@ -13,6 +13,8 @@ import type { Member, Members } from './members-document.ts';
 export const activeFlags = {
   /** The node lists the consequences in the response to a dry run. */
   consequences: '0.5.0',
+  /** The node accepts `started-by` when another node starts its part of a job. */
+  'job-starter': '0.5.0',
   /** The node states its release in its forwarding tokens. */
   'stated-release': '0.5.0',
   /** The node does not require the CPU flag topoext of a migration target. */

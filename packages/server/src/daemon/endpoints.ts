@@ -50,7 +50,7 @@ export function createDispatcher({ core, services, certificate, forwardingTokens
     forwardingTokens,
     forwarder,
     redirect: (method, params) => haRedirection(services, method, params),
-    withNotes: (method, params, result) => withNotes(services, method, params, result),
+    withNotes: (...args) => withNotes(services, ...args),
   });
 }
 

@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import type { Caller } from '../access/caller.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';
 import { testServices } from '../node/testing/services.ts';
-import { requireOffer } from './offers.ts';
+import { tinyArchiveName } from './builders/provide.ts';
+import { listOffers, requireOffer } from './offers.ts';
 
 /** Launches `golden` on pve1, with one template of that name for each of the nodes. The VMIDs start at 900. */
 async function offerAmong(...nodes: string[]) {
@@ -28,4 +29,24 @@ test('names the node of a template that is only elsewhere', async () => {
   await expect(offerAmong('pve2')).rejects.toMatchObject({
     errors: { node: expect.stringContaining("on node 'pve2'") },
   });
+});
+
+test('lists tiny once for each type, also after its template file was stored', async () => {
+  const volid = `local:vztmpl/${tinyArchiveName}`;
+  const local = { storage: 'local', type: 'dir', properties: { content: 'vztmpl' } };
+  const services = testServices({
+    storage: {
+      configs: () => [local],
+      list: async (_storage: string, { content }: { content: string }) =>
+        content === 'vztmpl' ? [{ volid }] : [],
+    },
+  });
+  const caller = partial<Caller>({ user: 'root@pam', can: () => true });
+  const { offers } = await listOffers(services, caller);
+  expect(offers.filter(({ image }) => image.includes('tiny'))).toMatchObject([
+    { type: 'qemu', image: 'tiny' },
+    { type: 'lxc', image: 'tiny', volid },
+  ]);
+  const request = { node: 'pve1', image: volid, name: 'web', container: true };
+  expect((await requireOffer(services, caller, request)).image).toBe(volid);
 });

@@ -80,6 +80,7 @@ async function containerOffers(
         type: 'lxc',
         description: image,
         cached: volid || isBuilt ? 1 : 0,
+        ...(volid && volid !== image ? { volid } : {}),
         ...(lacksSsh ? { ssh: 0 as const } : {}),
         source,
       });
@@ -206,6 +207,9 @@ export async function listOffers(
     }
   });
   const templates = templateOffers(services, caller).filter((offer) => !isOnOtherNode(services, offer));
+  const containers = await containerOffers(services, caller, problems);
+  // A file that the catalog has downloaded is listed once, under its catalog name.
+  const downloads = new Set(containers.flatMap(({ volid }) => volid ?? []));
   const isTinyTaken = {
     qemu: (await templatesNamedTiny(services, caller, false)).length > 0,
     lxc: (await templatesNamedTiny(services, caller, true)).length > 0,
@@ -215,7 +219,9 @@ export async function listOffers(
       ...cloud,
       ...(await uploadOffers(services, caller, problems)),
       ...(await Promise.all(
-        (await containerOffers(services, caller, problems)).map((offer) => markApplication(services, offer)),
+        containers
+          .filter(({ image }) => !downloads.has(image))
+          .map((offer) => markApplication(services, offer)),
       )),
       ...templates,
     ].map((offer) =>

@@ -1,4 +1,5 @@
 /** Records the outcome of replication runs, and reports jobs that fail or do not run. */
+
 import { type AnyText, msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
@@ -6,6 +7,7 @@ import { changeSections, withValues } from '../config-store/documents/section-do
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import { vmidWithName } from '../guests/guest-name.ts';
 import { notify } from '../notifications/outbox.ts';
 import { wording } from '../notifications/templates/wording.ts';
 import {
@@ -119,7 +121,7 @@ export async function recordFailure(
       error: String(error),
     },
     ...wording(msg`[notice.replication] Replication Job: ${id} failed`, [
-      msg`[notice.replicationBody] Replication job '${id}' of guest ${vmid} from node '${node}' to '${target}' failed (${failures} in a row).`,
+      msg`[notice.replicationBody] Replication job '${id}' of guest ${vmidWithName(services.store, vmid)} from node '${node}' to '${target}' failed (${failures} in a row).`,
       msg`[notice.replicationLast] Last successful run: ${last}`,
       '',
       error,

@@ -1,7 +1,9 @@
 /** Findings about other sites: one that is silent, and guests that run twice, are locked at both sites or wait for a report. */
+
 import { msg } from '@ryokan/api/text.ts';
 import { standbyMarks } from '../guests/core/config/standby-mark.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
+import { vmidWithName } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { linkNames, nowSeconds, partnerNames, reportOf, vmidsByUid, vmidsOf } from './documents.ts';
 import { reportRefreshSeconds } from './reports.ts';
@@ -68,7 +70,7 @@ function partnerFindings(
       ? finding(
           `site-paused:${site}:${vmid}`,
           'warning',
-          msg`[site.findingPaused] Guest ${vmid} is paused here, because site '${site}' has taken it over`,
+          msg`[site.findingPaused] Guest ${vmidWithName(store, vmid)} is paused here, because site '${site}' has taken it over`,
           {
             subject: `guest/${vmid}`,
             remedy: msg`[site.remedyPaused] Bring it back with 'ryokan standby failback', which keeps the present disks in a backup. Or stop it here`,
@@ -77,7 +79,7 @@ function partnerFindings(
       : finding(
           `site-runs-twice:${site}:${vmid}`,
           'danger',
-          msg`[site.findingTwice] Guest ${vmid} runs here, although site '${site}' has taken it over`,
+          msg`[site.findingTwice] Guest ${vmidWithName(store, vmid)} runs here, although site '${site}' has taken it over`,
           {
             subject: `guest/${vmid}`,
             remedy: msg`[site.remedyTwice] Stop one of the two. Data written here does not reach the other site`,

@@ -1,9 +1,12 @@
 /** Reports guests that snapshot jobs skip, and snapshots that nothing will remove. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
+import { vmidWithName } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../host/health-check.ts';
 import type { StorageStatus } from '../storage/core/driver.ts';
 import { isEnabled, jobs, jobsCfg, runsFolder } from '../tasks/jobs/jobs.ts';
@@ -30,8 +33,8 @@ export function snapshotsCheck(services: GuestServices): HealthCheck {
       return [
         ...(await spaceFindings(services, enabled)),
         ...markedGuests(services).flatMap((guest) => [
-          ...overdueFindings(guest),
-          ...leftoverFindings(guest, all),
+          ...overdueFindings(store, guest),
+          ...leftoverFindings(store, guest, all),
         ]),
       ];
     },
@@ -59,23 +62,23 @@ async function spaceFindings(
       throw error;
     });
     if (!reason) continue;
-    const text = msg`[snapshot.guestSkipped] Snapshot jobs skip guest ${vmid}: ${reason}`;
+    const text = msg`[snapshot.guestSkipped] Snapshot jobs skip guest ${vmidWithName(store, vmid)}: ${reason}`;
     const remedy = msg`[snapshot.guestSkippedRemedy] Free up space, lower the retention of the job, or exclude the guest.`;
     findings.push(finding(`snapshot-skipped-${vmid}`, 'warning', text, { remedy, subject: `guest/${vmid}` }));
   }
   return findings;
 }
 
-function overdueFindings({ vmid, file }: SnapshotGuest): Finding[] {
+function overdueFindings(store: ConfigStore, { vmid, file }: SnapshotGuest): Finding[] {
   const names = expiredSnapshots(file, Date.now() - overdueMs).map(({ name }) => name);
   if (names.length === 0) return [];
-  const text = msg`[snapshot.overdue] Guest ${vmid} still has snapshots that have expired.`;
+  const text = msg`[snapshot.overdue] Guest ${vmidWithName(store, vmid)} still has snapshots that have expired.`;
   const remedy = msg`[snapshot.overdueRemedy] Check the node's clock now: after a jump or a downtime, they are removed within 6 hours. If they stay, check the guest's lock and tasks.`;
   const details = { evidence: listOf(names), remedy, subject: `guest/${vmid}` as const };
   return [finding(`snapshot-overdue-${vmid}`, 'warning', text, details)];
 }
 
-function leftoverFindings(guest: SnapshotGuest, all: readonly Section[]): Finding[] {
+function leftoverFindings(store: ConfigStore, guest: SnapshotGuest, all: readonly Section[]): Finding[] {
   const { vmid, file } = guest;
   const covered = all
     .filter((job) => selectedBy(job)(guest))
@@ -85,7 +88,7 @@ function leftoverFindings(guest: SnapshotGuest, all: readonly Section[]): Findin
     (name) => markOf(file, name).job && !covered.includes(name),
   );
   if (names.length === 0) return [];
-  const text = msg`[snapshot.leftover] Guest ${vmid} has scheduled snapshots that no retention covers.`;
+  const text = msg`[snapshot.leftover] Guest ${vmidWithName(store, vmid)} has scheduled snapshots that no retention covers.`;
   const remedy = msg`[snapshot.leftoverRemedy] Their job no longer includes the guest, or they are dated in the future. Delete them, or set their expiry.`;
   const details = { evidence: listOf(names), remedy, subject: `guest/${vmid}` as const };
   return [finding(`snapshot-leftover-${vmid}`, 'info', text, details)];

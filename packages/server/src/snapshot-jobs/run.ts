@@ -34,6 +34,7 @@ export async function runSnapshotJob(
     request.vmid === undefined ? node === settings.node : vmid === request.vmid,
   );
   if (guests.length === 0) return task.warn(msg`[snapshot.noGuests] the job selects no guest`);
+  task.concerns?.(guests.map(({ vmid }) => vmid));
   const pending = new Set(guests.map((guest) => new GuestRun(services, job, guest, task)));
   const waiting = new Set<GuestRun>();
   let failures = 0;

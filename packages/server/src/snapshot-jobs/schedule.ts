@@ -1,9 +1,10 @@
 /** Starts snapshot jobs and records their results. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { nodeSnapshotJobRun } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../backup/core/services.ts';
-import { startOnNodes } from '../backup/take/job-runs/run-now.ts';
+import { starterParam, startOnNodes } from '../backup/take/job-runs/run-now.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import {
@@ -16,6 +17,7 @@ import {
 } from '../tasks/jobs/history.ts';
 import type { JobType } from '../tasks/jobs/job-scheduler.ts';
 import { jobs } from '../tasks/jobs/jobs.ts';
+import { jobUser } from '../tasks/tasks.ts';
 import { guestsOfJob, snapshotJobSection } from './jobs.ts';
 
 /** One run, with the guests that the job selected at its start. */
@@ -48,7 +50,12 @@ export async function trackRun(
 }
 
 /** Returns the UPID, or null if only other nodes have work. A job without any guest runs, and ends with a warning. */
-async function startHere(services: BackupServices, job: Section, run: Run): Promise<string | null> {
+async function startHere(
+  services: BackupServices,
+  job: Section,
+  run: Run,
+  startedBy?: string,
+): Promise<string | null> {
   const { node } = services.settings;
   const nodes = Object.keys(run.guests);
   if (nodes.length > 0 && !nodes.includes(node)) {
@@ -56,7 +63,7 @@ async function startHere(services: BackupServices, job: Section, run: Run): Prom
     return null;
   }
   try {
-    const upid = await services.tasks.start(nodeSnapshotJobRun, { node, id: job.id }, 'root@pam');
+    const upid = await services.tasks.start(nodeSnapshotJobRun, { node, id: job.id }, jobUser(startedBy));
     await trackRun(services, job, run, upid);
     return upid;
   } catch (error) {
@@ -65,14 +72,23 @@ async function startHere(services: BackupServices, job: Section, run: Run): Prom
   }
 }
 
-export function startSnapshotJob(services: BackupServices, job: Section): Promise<string[]> {
+export function startSnapshotJob(
+  services: BackupServices,
+  job: Section,
+  startedBy?: string,
+): Promise<string[]> {
   const here = services.settings.node;
   const time = Math.floor(Date.now() / 1000);
   const run = runAt(services, job, time);
   return startOnNodes(new Set([here, ...Object.keys(run.guests)]), (node) =>
     node === here
-      ? startHere(services, job, run)
-      : clusterClient(services).send(node, nodeSnapshotJobRun, { node, id: job.id, time }),
+      ? startHere(services, job, run, startedBy)
+      : clusterClient(services).send(node, nodeSnapshotJobRun, {
+          node,
+          id: job.id,
+          time,
+          ...starterParam(services, node, startedBy),
+        }),
   );
 }
 

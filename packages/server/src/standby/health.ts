@@ -3,6 +3,7 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { vmidWithName } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { snapshotTime } from '../storage/datastore/snapshots.ts';
 import { isEnabled } from '../tasks/jobs/jobs.ts';
@@ -41,18 +42,25 @@ function jobFindings(store: ConfigStore, job: StandbyJobConfig, now: number): Fi
   const rehearsable = guests.filter(({ state }) => state !== 'original');
   return [
     ...findings,
-    ...guests.flatMap((guest) => guestFindings(job, guest, now)),
-    ...rehearsalFindings(job, rehearsable, rehearsalsOf(store, job.id), now),
+    ...guests.flatMap((guest) => guestFindings(store, job, guest, now)),
+    ...rehearsalFindings(job, rehearsable, rehearsalsOf(store, job.id), now, (vmid) =>
+      vmidWithName(store, vmid),
+    ),
   ];
 }
 
-function guestFindings(job: StandbyJobConfig, guest: FollowedGuest, now: number): Finding[] {
+function guestFindings(
+  store: ConfigStore,
+  job: StandbyJobConfig,
+  guest: FollowedGuest,
+  now: number,
+): Finding[] {
   const { vmid, points, state } = guest;
   const findings: Finding[] = [];
   const about = state === 'pending' ? {} : { subject: `guest/${vmid}` as const };
   const idOf = (kind: string) => `standby-${kind}-${job.id}-${vmid}`;
   if (guest.problem !== undefined) {
-    const text = msg`[standby.healthFailed] The last update of the standby ${vmid} has failed.`;
+    const text = msg`[standby.healthFailed] The last update of the standby ${vmidWithName(store, vmid)} has failed.`;
     const remedy = msg`[standby.healthFailedRemedy] Remove the cause, and run 'ryokan standby update ${job.id}'.`;
     findings.push(
       finding(idOf('failed'), 'warning', text, { ...about, evidence: textIn(guest, 'problem'), remedy }),
@@ -62,7 +70,7 @@ function guestFindings(job: StandbyJobConfig, guest: FollowedGuest, now: number)
   const pointTime = points[0] && Math.min(points[0].time, points[0].received);
   const time = Math.max(pointTime ?? 0, (state === 'original' && guest.mark?.since) || 0);
   if (time > 0 && now - time > job.maxAgeSeconds) {
-    const text = msg`[standby.healthOld] The newest recovery point of the standby ${vmid} is too old.`;
+    const text = msg`[standby.healthOld] The newest recovery point of the standby ${vmidWithName(store, vmid)} is too old.`;
     const remedy = msg`[standby.healthOldRemedy] Check the backup job at the main site, or raise 'max-age' of the standby job '${job.id}'. Exclude a guest that no longer exists.`;
     findings.push(finding(idOf('old'), 'warning', text, { ...about, evidence: snapshotTime(time), remedy }));
   }
@@ -70,7 +78,7 @@ function guestFindings(job: StandbyJobConfig, guest: FollowedGuest, now: number)
     ({ isSuspicious, received }) => isSuspicious && received > now - suspicionSeconds,
   );
   if (suspicious) {
-    const text = msg`[standby.healthChanged] Most data of the standby ${vmid} has changed between two backups.`;
+    const text = msg`[standby.healthChanged] Most data of the standby ${vmidWithName(store, vmid)} has changed between two backups.`;
     const percent = Math.round(100 * (suspicious.changed ?? 0));
     const evidence = msg`[standby.healthChangedEvidence] ${percent} % changed in '${suspicious.volid}'`;
     const remedy = msg`[standby.healthChangedRemedy] Check the guest at the main site for ransomware. The recovery point before that backup is kept for 14 days.`;

@@ -96,6 +96,7 @@ export function rehearsalFindings(
   guests: readonly Pick<FollowedGuest, 'vmid' | 'points'>[],
   newestFirst: readonly Rehearsal[],
   now: number,
+  nameOf: (vmid: number) => string = String,
 ): Finding[] {
   // A search for the last clean point says nothing about the newest one.
   const results = newestFirst
@@ -109,7 +110,7 @@ export function rehearsalFindings(
   for (const { vmid, points } of guests) {
     const last = lastOf.get(vmid);
     if (last?.result.state === 'failed') {
-      const text = msg`[rehearsal.healthFailed] The standby ${vmid} has failed its last rehearsal.`;
+      const text = msg`[rehearsal.healthFailed] The standby ${nameOf(vmid)} has failed its last rehearsal.`;
       const advice = msg`[rehearsal.healthFailedRemedy] Remove the cause, and run 'ryokan standby rehearse ${job.id}' again.`;
       const details = { evidence: textIn(last.result, 'problem'), remedy: advice };
       findings.push(finding(`standby-rehearsal-failed-${job.id}-${vmid}`, 'warning', text, details));

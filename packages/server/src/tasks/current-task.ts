@@ -5,7 +5,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { TaskContext } from './task.ts';
 
-export type CurrentTask = Pick<TaskContext, 'signal' | 'log'> & Partial<Pick<TaskContext, 'user'>>;
+export type CurrentTask = Pick<TaskContext, 'signal' | 'log'> &
+  Partial<Pick<TaskContext, 'user' | 'concerns'>>;
 
 const storage = new AsyncLocalStorage<CurrentTask>();
 

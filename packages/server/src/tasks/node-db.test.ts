@@ -31,6 +31,23 @@ const row = (n: number, more: Partial<TaskRow> = {}): TaskRow => ({
   ...more,
 });
 
+test('lists the jobs that have worked on a guest, but no successful replication', () => {
+  const tasks = [
+    row(1),
+    row(2, { type: 'vzdump', id: '' }),
+    row(3, { type: 'replicate', id: '100-0' }),
+    row(4, { type: 'vzdump', id: '' }),
+  ];
+  for (const task of tasks) {
+    db.insertTask(task, 'm');
+    db.addTaskGuests(task.upid, task === tasks[3] ? [101] : [100, 101]);
+    db.endTask(task.upid, 'OK', 2000);
+  }
+  const listed = (withJobs: boolean) => db.list({ vmid: 100, withJobs }).rows.map(({ upid }) => upid);
+  expect(listed(true)).toEqual(['UPID:n:2', 'UPID:n:1']);
+  expect(listed(false)).toEqual(['UPID:n:1']);
+});
+
 test('accepts the largest 64-bit integer as a limit or offset', () => {
   const huge = Number('9223372036854775807');
   db.insertTask(row(1), 'm');

@@ -60,6 +60,8 @@ export class NodeDb {
       CREATE INDEX IF NOT EXISTS tasks_by_start ON tasks (starttime);
       CREATE INDEX IF NOT EXISTS tasks_running ON tasks (upid) WHERE endtime IS NULL;
       CREATE TABLE IF NOT EXISTS status_texts (upid TEXT PRIMARY KEY, text TEXT NOT NULL) STRICT;
+      CREATE TABLE IF NOT EXISTS task_guests (upid TEXT NOT NULL, vmid INTEGER NOT NULL,
+        PRIMARY KEY (upid, vmid)) STRICT, WITHOUT ROWID;
       CREATE TABLE IF NOT EXISTS locks (name TEXT PRIMARY KEY, owner TEXT NOT NULL, pid INTEGER NOT NULL,
         pstart INTEGER NOT NULL) STRICT;
       CREATE TABLE IF NOT EXISTS undos (upid TEXT NOT NULL, seq INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -81,6 +83,13 @@ export class NodeDb {
     this.sql<SqlValue[]>(
       'INSERT INTO tasks (upid, node, pid, pstart, starttime, type, id, user, method) VALUES (?,?,?,?,?,?,?,?,?)',
     ).run(upid, node, pid, pstart, starttime, type, id, user, method);
+  }
+
+  addTaskGuests(upid: string, vmids: readonly number[]): void {
+    this.sql<[string, string]>('INSERT OR IGNORE INTO task_guests SELECT ?, value FROM json_each(?)').run(
+      upid,
+      JSON.stringify(vmids),
+    );
   }
 
   /** Records the end of a task. If the task has already ended, keeps its status and returns false. */
@@ -153,6 +162,7 @@ export class NodeDb {
       for (const upid of upids) {
         this.sql<[string]>('DELETE FROM tasks WHERE upid = ?').run(upid);
         this.sql<[string]>('DELETE FROM status_texts WHERE upid = ?').run(upid);
+        this.sql<[string]>('DELETE FROM task_guests WHERE upid = ?').run(upid);
       }
     });
   }
@@ -334,6 +344,10 @@ export class NodeDb {
 /** SQL condition that matches a user or one of their API tokens. Bind the user to all three placeholders. */
 const isOwner = "(user = ? OR substr(user, 1, length(?) + 1) = ? || '!')";
 
+/** Successful replication runs would displace all other tasks of a guest. Their ID is `VMID-N`. */
+const concernsGuest = `(id = ? OR CASE type WHEN 'replicate' THEN id GLOB ? AND status <> 'OK'
+  ELSE EXISTS (SELECT 1 FROM task_guests WHERE task_guests.upid = tasks.upid AND vmid = ?) END)`;
+
 function conditions(filter: TaskFilter): { sql: string; values: SqlValue[] } {
   const parts: string[] = [];
   const values: SqlValue[] = [];
@@ -344,8 +358,7 @@ function conditions(filter: TaskFilter): { sql: string; values: SqlValue[] } {
   const source = filter.source ?? 'archive';
   if (source !== 'all') add(source === 'active' ? 'endtime IS NULL' : 'endtime IS NOT NULL');
   const { vmid } = filter;
-  if (vmid !== undefined && filter.withReplicationProblems)
-    add("(id = ? OR (type = 'replicate' AND id GLOB ? AND status <> 'OK'))", String(vmid), `${vmid}-*`);
+  if (vmid !== undefined && filter.withJobs) add(concernsGuest, String(vmid), `${vmid}-*`, vmid);
   else if (vmid !== undefined) add('id = ?', String(vmid));
   if (filter.user !== undefined) add('instr(lower(user), lower(?)) > 0', filter.user);
   if (filter.owner !== undefined) add(isOwner, filter.owner, filter.owner, filter.owner);

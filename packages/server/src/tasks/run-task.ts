@@ -5,6 +5,7 @@
 
 import { reasonOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text, toSingleLine, withTexts } from '@ryokan/api/text.ts';
+import { guarded } from '../host/unexpected-errors.ts';
 import { hideCredentialsIn } from '../util/url-credentials.ts';
 import { withCurrentTask } from './current-task.ts';
 import type { Job, ToDaemon } from './messages.ts';
@@ -64,6 +65,8 @@ export async function runTask(
       warnings++;
       log(line instanceof Text ? msg`[task.warning] WARN: ${line}` : `WARN: ${line}`);
     },
+    // A full disk must not fail the task that frees it.
+    concerns: guarded('recording the guests of a task', (vmids) => db.addTaskGuests(upid, vmids)),
     progress(fraction, note) {
       const now = Date.now();
       if (now - lastProgress < progressIntervalMs && fraction < 1) return;

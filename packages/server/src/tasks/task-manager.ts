@@ -21,7 +21,7 @@ import { killProcessGroup } from './process-group.ts';
 import { interrupted, taskError, workerEnded } from './run-task.ts';
 import { TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import { trimTasks } from './task-retention.ts';
-import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
+import type { TaskFilter, TaskRow, Tasks, TaskUser } from './tasks.ts';
 import { deferredPrefix, type UndoRecord, type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
 
@@ -123,7 +123,7 @@ export class TaskManager implements Tasks {
   async start<M extends Method>(
     method: M,
     params: ParamsOf<M>,
-    user: string,
+    taskUser: TaskUser,
     undo: readonly UndoRecord[] = [],
     taskId?: string,
   ): Promise<string> {
@@ -134,7 +134,9 @@ export class TaskManager implements Tasks {
     const id = taskId ?? (declared.id === undefined ? '' : String(values[declared.id] ?? ''));
     const { when } = declared;
     const type = when && values[when.param] ? when.type : declared.type;
-    const { worker, row } = await this.prepare(type, id, user, method.id, undo);
+    const [user, listedUser] =
+      typeof taskUser === 'string' ? [taskUser, taskUser] : ['root@pam', taskUser.startedBy];
+    const { worker, row } = await this.prepare(type, id, listedUser, method.id, undo);
     this.running.set(row.upid, { row, worker, waiters: [] });
     worker.send({
       type: 'job',

@@ -12,6 +12,8 @@ export interface TaskContext {
   readonly log: (line: AnyText) => void;
   /** Logs a warning, which changes the task's exit status to `WARNINGS: N`. */
   readonly warn: (line: AnyText) => void;
+  /** Lists the task in the activity of these guests. Taking the lock of a guest does so too. */
+  readonly concerns?: (vmids: readonly number[]) => void;
   /** Reports progress from 0 to 1. It is shown live and not stored. */
   progress(fraction: number, note?: AnyText): void;
   /**

@@ -32,8 +32,8 @@ export interface TaskFilter {
   readonly start?: number;
   readonly limit?: number;
   readonly vmid?: number;
-  /** With `vmid`, also matches the guest's replication runs that failed or had warnings. Their ID is `VMID-N`. */
-  readonly withReplicationProblems?: boolean;
+  /** With `vmid`, also matches the tasks that have worked on the guest under another ID, such as backup jobs. */
+  readonly withJobs?: boolean;
   /** Matches users whose name contains this string. */
   readonly user?: string;
   /** Matches exactly this user and their API tokens. */
@@ -47,6 +47,11 @@ export interface TaskFilter {
   readonly errors?: boolean;
 }
 
+/** A job runs as root@pam. If a user has started it by hand, its task is listed as that user's. */
+export type TaskUser = string | { readonly startedBy: string };
+
+export const jobUser = (startedBy: string | undefined): TaskUser => (startedBy ? { startedBy } : 'root@pam');
+
 export interface Tasks {
   /**
    * Starts a task method in a worker and resolves to its UPID as soon as the task is in the index. If the
@@ -56,7 +61,7 @@ export interface Tasks {
   start<M extends Method>(
     method: M,
     params: ParamsOf<M>,
-    user: string,
+    user: TaskUser,
     undo?: readonly UndoRecord[],
     taskId?: string,
   ): Promise<string>;

@@ -61,6 +61,14 @@ export function usePermissionTable(): PermissionTable | undefined {
   return isRoot ? undefined : data;
 }
 
+/** Returns false while the permissions are loading, for requests that must not be sent on the chance of a refusal. */
+export function useIsPermissionKnown(): boolean {
+  const isRoot = session()?.username === 'root@pam';
+  return (
+    !useCall(accessPermissions, { denied: true }, { enabled: !isRoot, staleTime: 60_000 }).isPending || isRoot
+  );
+}
+
 /** Returns the paths that are listed with the privilege, including those of objects that the user may not audit. */
 export function usePathsWith(privilege: string): string[] {
   return Object.entries(usePermissionTable() ?? {}).flatMap(([path, held]) =>
@@ -70,9 +78,11 @@ export function usePathsWith(privilege: string): string[] {
 
 /** Checks for one of the privileges on any path. Like `useCan`, it is true until the permissions have loaded. */
 export function useCanAnywhere(...privileges: readonly string[]): boolean {
-  const table = usePermissionTable();
-  return !table || Object.values(table).some((held) => privileges.some((privilege) => privilege in held));
+  return isHeldAnywhere(usePermissionTable(), privileges);
 }
+
+export const isHeldAnywhere = (table: PermissionTable | undefined, privileges: readonly string[]): boolean =>
+  !table || Object.values(table).some((held) => privileges.some((privilege) => privilege in held));
 
 /** The privilege to allocate guests, storages or pools also allows granting permissions on them. */
 export const useMayGrant = () =>

@@ -190,7 +190,7 @@ const tasksAfterGuest = new Set(['vzboottest', 'qmrestoredisk', 'vzrestoreconfig
 export function describeTask(type: string, id: string, withName = false): string {
   // Reloading a service has the same task type as applying the network configuration.
   const isServiceReload = type === 'srvreload' && id !== '' && id !== 'networking';
-  const typeKey = type === 'vzdump' && id === '' ? 'task.vzdumpMany' : texts[type];
+  const typeKey = type === 'vzdump' && /^$|[,; ]/.test(id) ? 'task.vzdumpMany' : texts[type];
   const key = isServiceReload ? 'task.serviceReload' : typeKey;
   const text = key && translateIfKnown(key, { id: subjectOf(type, id, withName) });
   if (text && id && tasksAfterGuest.has(type)) return `${guestNameOf(id, withName)} – ${text}`;
@@ -203,6 +203,10 @@ function subjectOf(type: string, id: string, withName: boolean): string {
   // The texts of these tasks start with `VM` or `CT`.
   return guest ? guestDisplayName(guest).replace(/^\w+ /, '') : id;
 }
+
+/** A task without a VMID, such as a job, can have worked on any guest. */
+export const mayConcern = ({ id }: { id: string }, vmid: number): boolean =>
+  id === String(vmid) || !/^\d+$/.test(id);
 
 const warningMark = 'WARN: ';
 

@@ -51,6 +51,8 @@ export const auditList = defineMethod({
       method: Type.String(),
       path: Type.String(),
       operation: Optional(Type.String()),
+      route: Optional(Type.String({ description: 'The path of the operation, with its placeholders.' })),
+      'task-type': Optional(Type.String({ description: 'The type of task that the operation starts.' })),
       params: Optional(Type.Record(Type.String(), Type.Unknown(), { description: 'Without secrets.' })),
       result: Enum(['ok', 'refused', 'failed']),
       reason: Optional(Type.String()),

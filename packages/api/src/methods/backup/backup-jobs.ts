@@ -154,12 +154,22 @@ const runTime = () =>
     description: 'When the run was due or requested, in seconds since the epoch.',
   });
 
+export const startedBy = () =>
+  Optional(
+    Type.String({
+      maxLength: 256,
+      pattern: '^[^\\s:/]+$',
+      confidential: false,
+      description: 'The user or API token that has started the run.',
+    }),
+  );
+
 export const backupJobJoinRun = defineMethod({
   id: 'backup.jobJoinRun',
   verb: 'POST',
   path: '/nodes/{node}/vzdump/join-run',
   description: "Starts this node's part of a run of a backup job. Called by the nodes of a cluster.",
-  params: Type.Object({ node: Node(), id: id(), time: runTime() }),
+  params: Type.Object({ node: Node(), id: id(), time: runTime(), 'started-by': startedBy() }),
   returns: Type.Union([Type.String(), Type.Null()]),
   permission: { user: 'root' },
   proxyTo: 'node',

@@ -174,6 +174,7 @@ const offeredImage = Type.Object({
   cached: Bit('No download is needed.'),
   ctime: Optional(Type.Integer({ description: 'When the cloud image was downloaded.' })),
   vmid: Optional(Type.Integer({ description: 'The template that holds the downloaded cloud image.' })),
+  volid: Optional(Type.String({ description: 'The file that holds the downloaded container template.' })),
   signed: Optional(Bit('The signature of the cloud image is verified.')),
   application: Optional(Bit('The file is known to be an OCI image.')),
   ssh: Optional(Bit('0 if the image is known to have no SSH server.')),

@@ -3,7 +3,7 @@ import { defineMethod } from '../../method.ts';
 import { PropertyString } from '../../schema/property-string.ts';
 import { PruneBackups } from '../../schema/storage-options.ts';
 import { Bit, Enum, Format, Node, Null, Texts, Type, Vmid } from '../../schema/types.ts';
-import { backupJobRuns, backupJobUpdate } from '../backup/backup-jobs.ts';
+import { backupJobRuns, backupJobUpdate, startedBy } from '../backup/backup-jobs.ts';
 
 const Optional = Type.Optional;
 const base = '/cluster/jobs/snapshot';
@@ -172,6 +172,7 @@ export const nodeSnapshotJobRun = defineMethod({
     node: Node(),
     id,
     time: Optional(Type.Integer({ description: 'Record the result for the run with this time.' })),
+    'started-by': startedBy(),
     vmid: Optional(Vmid()),
   }),
   returns: Type.String(),

@@ -1,6 +1,6 @@
 /** API methods for reaching a guest: its addresses, and port forwarding into private networks. */
 import { defineMethod } from '../../method.ts';
-import { Bit, Enum, Format, Node, Null, type Static, Type, Vmid } from '../../schema/types.ts';
+import { Bit, Enum, Format, Node, Null, type Static, Texts, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
@@ -82,6 +82,25 @@ const addresses = (type: 'qemu' | 'lxc', command: string) =>
 
 export const qemuAddresses = addresses('qemu', 'qm addresses');
 export const lxcAddresses = addresses('lxc', 'pct addresses');
+
+export const addressCheck = defineMethod({
+  id: 'nodes.address-check',
+  verb: 'GET',
+  path: '/nodes/{node}/address-check',
+  description:
+    'Checks whether a guest in the same network already has an address. Finds none in a network that the caller may not see.',
+  params: Type.Object({
+    node: Node(),
+    address: Format('ip', { description: 'Without the prefix length.' }),
+    bridge: Format('pve-bridge-id', { description: 'Bridge or VNet.' }),
+    tag: Optional(Type.Integer({ minimum: 1, maximum: 4094, description: 'VLAN ID.' })),
+    vmid: Optional(Type.Integer({ minimum: 100, description: 'The guest that is to get the address.' })),
+  }),
+  returns: Type.Object({ warning: Optional(Type.String()), texts: Texts() }),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  extension: true,
+});
 
 export const portForwardList = defineMethod({
   id: 'nodes.port-forwards.list',

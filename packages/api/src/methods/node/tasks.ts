@@ -22,7 +22,11 @@ export const taskList = defineMethod({
       }),
     ),
     vmid: Optional(
-      Type.Integer({ minimum: 100, maximum: 999_999_999, description: 'Only tasks of this guest.' }),
+      Type.Integer({
+        minimum: 100,
+        maximum: 999_999_999,
+        description: 'Only tasks of this guest, including jobs that have worked on it.',
+      }),
     ),
     errors: Optional(Type.Boolean({ default: false, description: 'Only failed tasks.' })),
     source: Optional(Enum(['archive', 'active', 'all'], { default: 'archive' })),

@@ -166,7 +166,15 @@ export const sdnTopology = defineMethod({
       subnets: Type.Array(Type.String()),
       gateways: Type.Array(Type.String()),
       guests: Type.Array(
-        Type.Object({ vmid: Type.Integer(), node: Type.String(), addresses: Type.Array(Type.String()) }),
+        Type.Object({
+          vmid: Type.Integer(),
+          node: Type.String(),
+          addresses: Type.Array(Type.String()),
+          forwards: Type.Optional(
+            Type.Array(Type.String(), { description: 'Forwarded ports, such as pve1:2200/tcp → 22.' }),
+          ),
+          'may-forward': Type.Optional(Bit('The caller may forward ports to the guest.')),
+        }),
       ),
     }),
   ),

@@ -2,6 +2,7 @@
  * Points out settings that a call has saved although they cannot work. The notes are sent next to `data`. They
  * are never task warnings, which clients such as Terraform treat as a failure.
  */
+
 import { availableParallelism, totalmem } from 'node:os';
 import type { Method } from '@ryokan/api/method.ts';
 import { backupJobCreate, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
@@ -16,9 +17,12 @@ import { calendarEventProblem, nextEvent, parseCalendarEvent } from '@ryokan/api
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { startObstacles } from '@ryokan/api/start-obstacles.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
+import type { Caller } from '../../access/caller.ts';
 import { selectionIn } from '../../backup/core/job-selection.ts';
 import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/guest-store.ts';
 import { loadGuest } from '../../guests/guest.ts';
+import { addressConflict } from '../../guests/network/address-conflicts.ts';
+import { netDevicesOf } from '../../guests/network/net-devices.ts';
 import { isBridge } from '../../network/bridge.ts';
 import { isOvsBridge } from '../../network/open-vswitch.ts';
 import type { Services } from '../../node/services.ts';
@@ -33,6 +37,7 @@ import { isOn } from '../../storage/core/config/storage-config.ts';
 import { jobs, requireJob } from '../../tasks/jobs/jobs.ts';
 import { PictureReply, Reply, SerializedReply } from '../handler-table.ts';
 
+type Viewer = Pick<Caller, 'can'>;
 type Params = Readonly<Record<string, unknown>>;
 
 const guestTypes: ReadonlyMap<string, GuestType> = new Map([
@@ -41,13 +46,19 @@ const guestTypes: ReadonlyMap<string, GuestType> = new Map([
 ]);
 
 /** Adds the notes on a successful call to its result. */
-export function withNotes(services: Services, method: Method, params: Params, result: unknown): unknown {
+export function withNotes(
+  services: Services,
+  method: Method,
+  params: Params,
+  result: unknown,
+  caller: Viewer = { can: () => false },
+): unknown {
   if (method.verb !== 'POST' && method.verb !== 'PUT') return result;
   if (result instanceof SerializedReply || result instanceof PictureReply) return result;
   let notes: Text[] = [];
   try {
     notes = [
-      ...guestNotes(services, method, params),
+      ...guestNotes(services, method, params, caller),
       ...(method.id === qemuCreate.id ? windowsDiskNotes(params) : []),
       ...nodeNotes(services, method, params),
       ...jobNotes(services, method, params),
@@ -74,18 +85,31 @@ export function withNotes(services: Services, method: Method, params: Params, re
   );
 }
 
-function guestNotes(services: Services, method: Method, params: Params): Text[] {
+function guestNotes(services: Services, method: Method, params: Params, caller: Viewer): Text[] {
   const type = guestTypes.get(method.id);
   // The config of a restored guest is not known yet.
   if (!type || params.archive !== undefined || params.restore) return [];
   const file = tryReadGuest(services, type, Number(params.vmid))?.file;
   const stored = Object.entries({ ...file?.properties, ...file?.pending.properties });
   const config = Object.fromEntries(stored.filter(([key]) => !(key in (file?.pending.delete ?? {}))));
-  return startObstacles(type, config, params, {
+  const obstacles = startObstacles(type, config, params, {
     cpus: availableParallelism(),
     memoryMib: Math.floor(totalmem() / 1024 ** 2),
     hasBridge: (name) => isBridge(name) || isOvsBridge(name),
   });
+  // A task has not saved the parameters yet.
+  const given = Object.entries(params).map(([key, value]) => [key, String(value)]);
+  const conflicts = netDevicesOf({ ...config, ...Object.fromEntries(given) })
+    .filter(({ key }) => key in params || key.replace('net', 'ipconfig') in params)
+    .flatMap(({ bridge, tag, addresses }) =>
+      addresses.flatMap(
+        (address) =>
+          (bridge &&
+            addressConflict(services, caller, { vmid: Number(params.vmid), bridge, tag, address })) ||
+          [],
+      ),
+    );
+  return [...obstacles, ...conflicts];
 }
 
 /** A setting may name an unknown node, because the node may join later. */

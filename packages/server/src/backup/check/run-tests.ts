@@ -6,6 +6,7 @@ import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { currentIdentity } from '../../guests/core/identity.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type GuestResult, hasFailed } from '../core/guest-result.ts';
 import { updateBackupState } from '../core/guest-state.ts';
@@ -77,7 +78,9 @@ export async function testNewest(
   const verified: GuestResult[] = [];
   for (const result of chosen) verified.push(await verifyResult(services, result, task));
   for (const { vmid } of chosen.filter(({ volid }) => volid === undefined))
-    task.warn(msg`[backup.nothingToTest] guest ${vmid} has no backup on storage '${storage}'`);
+    task.warn(
+      msg`[backup.nothingToTest] guest ${vmidWithName(services.store, vmid)} has no backup on storage '${storage}'`,
+    );
   const hasChecksums = ({ volid = '' }: GuestResult) => isDeduplicated(volid);
   // Unless the job asks for boot tests, intact checksums are enough for a VM whose boot cannot be detected.
   const needsBoot = (result: GuestResult) =>
@@ -156,7 +159,9 @@ async function runBootTest(
   } catch (error) {
     task.signal.throwIfAborted();
     await task.rollBack();
-    task.warn(msg`[backup.bootTestFailed] boot test of guest ${vmid} failed: ${textOf(error)}`);
+    task.warn(
+      msg`[backup.bootTestFailed] boot test of guest ${vmidWithName(services.store, vmid)} failed: ${textOf(error)}`,
+    );
     return { ...result, test: textOf(error) };
   }
 }

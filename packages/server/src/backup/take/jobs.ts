@@ -25,6 +25,7 @@ import {
 import type { JobType } from '../../tasks/jobs/job-scheduler.ts';
 import { jobs } from '../../tasks/jobs/jobs.ts';
 import { workerEnded } from '../../tasks/run-task.ts';
+import { jobUser } from '../../tasks/tasks.ts';
 import { jobSectionType } from '../core/job-selection.ts';
 import { planRun } from '../core/run-plan.ts';
 import type { BackupServices } from '../core/services.ts';
@@ -98,11 +99,13 @@ export async function reportJobFailure(
 
 type RecordResult = (result: Omit<NodeRecord, 'time' | 'guests'>) => Promise<void>;
 
-interface JobRun {
+export interface JobRun {
   /** Identifies the run, in seconds since the epoch. */
   readonly time: number;
   /** The job's guests on all nodes. */
   readonly selected?: readonly SelectedGuest[];
+  /** The user who has started the run outside the schedule. */
+  readonly startedBy?: string | undefined;
   readonly onStart?: (upid: string) => void;
 }
 
@@ -110,7 +113,7 @@ interface JobRun {
 export async function performJob(
   services: BackupServices,
   job: Section,
-  { time, selected = guestsOfJob(services, job), onStart }: JobRun,
+  { time, selected = guestsOfJob(services, job), startedBy, onStart }: JobRun,
 ): Promise<void> {
   const guests = countByNode(selected);
   let task: { readonly upid?: string } = {};
@@ -130,7 +133,7 @@ export async function performJob(
       job,
       selected.filter((guest) => guest.node === node),
     );
-    await runJob(services, job, { selected, due }, record);
+    await runJob(services, job, { selected, due, startedBy }, record);
   } catch (error) {
     if (due) await recordFailedRun(services, due, textOf(error));
     await record({ status: 'failed', ...withTexts({ problem: textOf(error) }) });
@@ -170,7 +173,11 @@ function destinationIn(job: Section): Pick<BackupOptions, 'storage' | 'dumpdir'>
 async function runJob(
   services: BackupServices,
   job: Section,
-  { selected, due }: { readonly selected: readonly SelectedGuest[]; readonly due: DueBackups },
+  {
+    selected,
+    due,
+    startedBy,
+  }: Pick<JobRun, 'startedBy'> & { readonly selected: readonly SelectedGuest[]; readonly due: DueBackups },
   record: RecordResult,
 ): Promise<void> {
   const { settings, tasks } = services;
@@ -179,7 +186,7 @@ async function runJob(
   // A job that selects no guest on any node still runs, so that it ends with a warning.
   if (!selected.some(({ node }) => node === settings.node) && !selectsNoGuest(services, params, selected))
     return record({ status: 'skipped' });
-  const upid = await tasks.start(backupRun, params, 'root@pam');
+  const upid = await tasks.start(backupRun, params, jobUser(startedBy));
   const [task] = await Promise.all([
     waitForRun(services, { upid, options: { ...recipientsOf(job), 'job-id': job.id }, due }),
     record({ status: 'running', upid }),

@@ -3,6 +3,7 @@
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { registerGuest } from '../../guests/core/guest-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
@@ -51,6 +52,12 @@ test('summarizes a run with the result or error of each guest', async () => {
     '101: FAILED: the storage is full',
     "102: migrated to node 'pve2', which backs it up",
   ]);
+});
+
+test('names a guest whose backup has failed', async () => {
+  await registerGuest(services.store, 'qemu', 'pve1', 777, 'name: mail\n', 'root@pam');
+  await reportRun(services, {}, { results: [{ vmid: 777, duration: 0, problem: 'full' }], warnings: [] });
+  expect((await sent())[0]?.event.text).toContain('777 (mail): FAILED: full');
 });
 
 test("emails a job's recipients only on failure when mailnotification is set to failure", async () => {

@@ -6,6 +6,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import { notify, notifyAddresses } from '../../notifications/outbox.ts';
 import { tableOf } from '../../notifications/templates/format-helpers.ts';
@@ -44,7 +45,10 @@ export async function reportRun(
     severity,
     time: Date.now(),
     fields: fieldsOf(node, options['job-id']),
-    ...wording(msg`[notice.backup] Backup on ${node} ${verdicts[severity]}`, formatRunReport(node, outcome)),
+    ...wording(
+      msg`[notice.backup] Backup on ${node} ${verdicts[severity]}`,
+      formatRunReport(services, outcome),
+    ),
     ...(hasTemplates(services.store, 'vzdump')
       ? {
           data: {
@@ -120,7 +124,7 @@ export async function reportMissed(
 ): Promise<void> {
   const { node } = services.settings;
   const advice = movedGuests
-    ? msg`[notice.backupMoved] The repeated run leaves out the guests that are on other nodes now: ${movedGuests.join(', ')}. Run the job by hand for them.`
+    ? msg`[notice.backupMoved] The repeated run leaves out the guests that are on other nodes now: ${movedGuests.map((vmid) => vmidWithName(services.store, vmid)).join(', ')}. Run the job by hand for them.`
     : msg`[notice.backupRepeat] Run it by hand, or set 'repeat-missed' so that missed runs are repeated.`;
   const name = sectionValue(job, 'comment') ?? job.id;
   const text = msg`[notice.backupDue] The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. ${advice}`;
@@ -147,11 +151,15 @@ const fieldsOf = (node: string, job: string | undefined) => ({
   ...(job === undefined ? {} : { 'job-id': job }),
 });
 
-function formatRunReport(node: string, { results, warnings, problem }: RunOutcome): AnyText[] {
+function formatRunReport(
+  { store, settings: { node } }: BackupServices,
+  { results, warnings, problem }: RunOutcome,
+): AnyText[] {
   const rows = results.map((result) => {
+    const guest =
+      result.name === undefined ? vmidWithName(store, result.vmid) : `${result.vmid} (${result.name})`;
     if (result.node !== undefined)
-      return msg`[notice.guestMigrated] ${result.vmid}: migrated to node '${result.node}', which backs it up`;
-    const name = result.name === undefined ? '' : ` (${result.name})`;
+      return msg`[notice.guestMigrated] ${guest}: migrated to node '${result.node}', which backs it up`;
     const size = result.size === undefined ? '' : `, ${readableSize(result.size)}`;
     const end =
       result.problem === undefined
@@ -165,13 +173,7 @@ function formatRunReport(node: string, { results, warnings, problem }: RunOutcom
           : msg`[notice.guestDoesNotBoot] , DOES NOT BOOT: ${result.test}`;
     const leftOut = result.leftOut ? ['\n    ', leftOutText(result.leftOut)] : [];
     return joinTexts(
-      [
-        `${result.vmid}${name}: `,
-        end,
-        test,
-        result.volid === undefined ? '' : `\n    ${result.volid}`,
-        ...leftOut,
-      ],
+      [`${guest}: `, end, test, result.volid === undefined ? '' : `\n    ${result.volid}`, ...leftOut],
       '',
     );
   });

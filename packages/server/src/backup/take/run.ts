@@ -49,8 +49,9 @@ export async function runBackup(
   try {
     // Neither the node's defaults nor the options of a guest's job can change the selection.
     const selected = selectedGuests(services, options);
-    if (options['job-id'] !== undefined)
-      due = dueBackups(options, permittedGuests(services, selected, task.user));
+    const permitted = permittedGuests(services, selected, task.user);
+    task.concerns?.(permitted.map(({ vmid }) => vmid));
+    if (options['job-id'] !== undefined) due = dueBackups(options, permitted);
     await performRun(services, options, selected, outcome, { ...task, warn });
   } catch (error) {
     outcome.problem = textOf(error);

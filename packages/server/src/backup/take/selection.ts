@@ -9,6 +9,7 @@ import { withPreloadedGuests } from '../../config-store/preloaded.ts';
 import { isImportClaim } from '../../guests/core/config/import-claim.ts';
 import { hasStandbyMark } from '../../guests/core/config/standby-mark.ts';
 import { guestOwner, guestPath, guestProperties, usedVmids } from '../../guests/core/guest-store.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import { jobs } from '../../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isDefaultJob } from '../core/default-job.ts';
@@ -128,7 +129,7 @@ function reportGuestsElsewhere(
     if (node === services.settings.node) continue;
     if (isRestricted)
       task.warn(
-        msg`[backup.guestOutsideJob] guest ${vmid} is skipped, because it is on node '${node}' and the job is restricted to this node. Remove the restriction`,
+        msg`[backup.guestOutsideJob] guest ${vmidWithName(services.store, vmid)} is skipped, because it is on node '${node}' and the job is restricted to this node. Remove the restriction`,
       );
     else task.log(msg`[backup.guestElsewhere] INFO: skipping guest ${vmid}, which is on node '${node}'`);
   }

@@ -1,5 +1,7 @@
 /** Per-guest lock that allows only one task at a time to work on a guest. */
+
 import type { DataPaths } from '../../host/paths.ts';
+import { currentTask } from '../../tasks/current-task.ts';
 import type { LockOptions } from '../../tasks/locks.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import { NodeDb } from '../../tasks/node-db.ts';
@@ -32,6 +34,7 @@ export function guestLock<T>(
 ): Promise<T> {
   const options = { signal, timeout: lockTimeoutMs, onWanted, allowsBackground, reserves };
   const run = async () => {
+    currentTask()?.concerns?.([vmid]);
     try {
       return await work({ type, vmid, [held]: true });
     } finally {

@@ -1,4 +1,5 @@
 /** Health check for the volumes of running containers, whose file systems the node mounts. */
+
 import { statfs } from 'node:fs/promises';
 import { msg } from '@ryokan/api/text.ts';
 import { refusesWrites } from '../../host/hardware/refuses-writes.ts';
@@ -24,11 +25,12 @@ export const containerVolumesCheck = (
   },
   async run() {
     const findings: Finding[] = [];
-    for (const { vmid, type, node } of [...guests()]) {
+    for (const { vmid, type, node, name } of [...guests()]) {
       const monitor = type === 'lxc' && node === settings.node && monitorProcess(paths, vmid);
       if (!monitor) continue;
       for (const [key, value] of Object.entries(salvageGuest(store, type, node, vmid).file.properties))
-        if (isOwnWritableVolume(key, value)) findings.push(...(await volumeFindings(vmid, key, monitor.pid)));
+        if (isOwnWritableVolume(key, value))
+          findings.push(...(await volumeFindings({ vmid, name }, key, monitor.pid)));
     }
     return findings;
   },
@@ -41,16 +43,21 @@ const isOwnWritableVolume = (key: string, value: string): boolean =>
   !/(?:^|,)ro=(?:1|on|yes|true)/.test(value);
 
 /** Uses the mounts of the LXC monitor, which the container cannot change. */
-async function volumeFindings(vmid: number, key: string, pid: number): Promise<Finding[]> {
+async function volumeFindings(
+  { vmid, name }: Pick<GuestSummary, 'vmid' | 'name'>,
+  key: string,
+  pid: number,
+): Promise<Finding[]> {
   const path = `/proc/${pid}/root${stagePath(key)}`;
   // `mountedSpace` is synchronous. Probe first, so that a hung file system blocks one thread, not the daemon.
   const inodes = await statfs(path).catch(() => undefined);
   const space = inodes && mountedSpace(pid, stagePath(key));
   if (!inodes || !space) return [];
+  const guest = name ? `${vmid} (${name})` : vmid;
   const id = `volume-${vmid}-${key}`;
   const subject = `guest/${vmid}` as const;
   if (await refusesWrites(path)) {
-    const text = msg`[health.volumeReadOnly] The volume ${key} of CT ${vmid} refuses writes.`;
+    const text = msg`[health.volumeReadOnly] The volume ${key} of CT ${guest} refuses writes.`;
     const remedy = msg`[health.volumeReadOnlyRemedy] Check its storage. Then stop the container and run 'pct fsck ${vmid} --device ${key}'.`;
     return [finding(id, 'danger', text, { subject, remedy })];
   }
@@ -62,7 +69,7 @@ async function volumeFindings(vmid: number, key: string, pid: number): Promise<F
     finding(
       id,
       percent >= 99 ? 'danger' : 'warning',
-      msg`[health.volumeFull] The volume ${key} of CT ${vmid} is ${percent} % full.`,
+      msg`[health.volumeFull] The volume ${key} of CT ${guest} is ${percent} % full.`,
       {
         subject,
         evidence: msg`[health.volumeUsage] Space: ${ofSpace} %, inodes: ${ofInodes} %`,

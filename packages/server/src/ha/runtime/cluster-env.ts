@@ -42,7 +42,7 @@ import { resignationText } from '../resignation/texts.ts';
 import type { AgentStatus, ManagerStatus, NodeReadiness } from '../status.ts';
 import { AgentLiveness } from './agent-liveness.ts';
 import { retryDueFences } from './due-fences.ts';
-import { failureEvent } from './failure-report.ts';
+import { failureEvent, sidWithName } from './failure-report.ts';
 import { hasFencedStorage } from './fence-method.ts';
 import { LocalGuardHost } from './guard-host.ts';
 import { GuestActions } from './guest-actions.ts';
@@ -313,7 +313,8 @@ export class ClusterEnv implements Env {
     recordFailover(this.services.store, failure).catch((error: unknown) =>
       this.log('warning', `the failover of node '${failure.node}' was not recorded: ${messageOf(error)}`),
     );
-    notify(this.services, failureEvent(failure, Date.now())).catch((error: unknown) =>
+    const event = failureEvent(failure, Date.now(), (sid) => sidWithName(this.services.store, sid));
+    notify(this.services, event).catch((error: unknown) =>
       this.log('warning', `nobody was told of the failure of node '${failure.node}': ${messageOf(error)}`),
     );
   }

@@ -3,16 +3,26 @@
  */
 
 import { msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import { wording } from '../../notifications/templates/wording.ts';
 import type { NodeFailure } from '../env.ts';
 import { resignationAdvice, resignationText } from '../resignation/texts.ts';
 
-export function failureEvent({ node, services, resignation }: NodeFailure, time: number): NotificationEvent {
+/** Returns `vm:100 (web-1)`. */
+export const sidWithName = (store: ConfigStore, sid: string): string =>
+  sid.replace(/\d+$/, (vmid) => vmidWithName(store, Number(vmid)));
+
+export function failureEvent(
+  { node, services, resignation }: NodeFailure,
+  time: number,
+  nameOf = (sid: string) => sid,
+): NotificationEvent {
   const lines = [...services].map(([sid, target]) =>
     target === undefined
-      ? msg`[notice.notTakenOver] ${sid} has not been taken over yet`
-      : msg`[notice.takenOver] ${sid} is now on node '${target}'`,
+      ? msg`[notice.notTakenOver] ${nameOf(sid)} has not been taken over yet`
+      : msg`[notice.takenOver] ${nameOf(sid)} is now on node '${target}'`,
   );
   const status = resignation ? String(resignationText(node, resignation)) : `Node '${node}' has been fenced`;
   const subject = resignation

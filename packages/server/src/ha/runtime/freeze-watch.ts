@@ -2,6 +2,7 @@
  * Reports the guard's freezes in the resource list, the timeline and notifications. A frozen node has no quorum and its
  * guests answer nothing, so this relies only on the guard's status and a local file.
  */
+
 import { join } from 'node:path';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
@@ -13,6 +14,7 @@ import { notify } from '../../notifications/outbox.ts';
 import { wording } from '../../notifications/templates/wording.ts';
 import { readableTime } from '../../util/readable-time.ts';
 import type { Sid } from '../env.ts';
+import { sidWithName } from './failure-report.ts';
 import type { HaRuntimeServices } from './services.ts';
 
 export interface Freeze {
@@ -138,7 +140,7 @@ export class FreezeWatch {
       'FREEZE',
       msg`[notice.frozen] HA has frozen the guests of node '${settings.node}'`,
       [
-        msg`[notice.frozenSince] Frozen since ${readableTime(start)}: ${guests.join(', ')}`,
+        msg`[notice.frozenSince] Frozen since ${readableTime(start)}: ${this.listOf(guests)}`,
         msg`[notice.frozenAdvice] They continue when the node reconnects, unless another node has taken them over. Check the cluster network and the other nodes.`,
       ],
     );
@@ -156,12 +158,16 @@ export class FreezeWatch {
     await this.notify('warning', 'THAW', subject, [
       msg`[notice.freezeBegan] The freeze began at ${readableTime(start)}.`,
       ...(continuing.length > 0
-        ? [msg`[notice.thawedGuests] These guests continue: ${continuing.join(', ')}`]
+        ? [msg`[notice.thawedGuests] These guests continue: ${this.listOf(continuing)}`]
         : []),
       ...(stopped.length > 0
-        ? [msg`[notice.unthawedGuests] These guests were stopped on this node: ${stopped.join(', ')}`]
+        ? [msg`[notice.unthawedGuests] These guests were stopped on this node: ${this.listOf(stopped)}`]
         : []),
     ]);
+  }
+
+  private listOf(sids: readonly string[]): string {
+    return sids.map((sid) => sidWithName(this.parts.services.store, sid)).join(', ');
   }
 
   private notify(

@@ -2,6 +2,7 @@
  * Protects replicated HA guests that were shut down without the daemon, and so without a final replication.
  * The other nodes would otherwise start them from replicas that lack their last writes.
  */
+
 import { existsSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -10,6 +11,7 @@ import { quorumLoss } from '../../cluster/quorum.ts';
 import { type NodeStore, openConfigStore } from '../../config-store/config-store.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import { readSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { jobsOfStoppedGuests } from '../../replication/final-run.ts';
@@ -46,7 +48,7 @@ export async function markReplicas(services: NodeServices, report: Report): Prom
     // Only the daemon keeps this node's copy of the config up to date.
     await services.store.catchUp();
     for (const job of jobsOfStoppedGuests(services)) {
-      const reason = msg`[ha.finalRunMissed] Guest ${job.vmid} was not replicated after its shutdown, because Ryokan did not respond on node '${services.settings.node}'. The guest waits for that node. Start the node again`;
+      const reason = msg`[ha.finalRunMissed] Guest ${vmidWithName(services.store, job.vmid)} was not replicated after its shutdown, because Ryokan did not respond on node '${services.settings.node}'. The guest waits for that node. Start the node again`;
       report(String(reason));
       await recordFailure(services, job, reason, { lacksFinalRun: true, lastTry: 0 });
     }

@@ -3,12 +3,14 @@
  * start such a guest at any time, so this applies to guests without HA too. Also reports the frozen guests that the
  * guard has killed for the same reason.
  */
+
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { takeDiscardedGuests } from '../../cluster/fencing/guard.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { hasOpenUndo, hasUnfinishedTask } from '../../guests/core/guest-lock.ts';
 import { type GuestType, guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import { recoverMigrationSourceUndo } from '../../migration/undo-names.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { wording } from '../../notifications/templates/wording.ts';
@@ -73,7 +75,7 @@ function foreignOwner(services: HaRuntimeServices, type: GuestType, vmid: number
 
 async function report(services: HaRuntimeServices, vmid: number, reason: AnyText): Promise<void> {
   const { node } = services.settings;
-  const subject = msg`[notice.guestStoppedOnNode] Guest ${vmid} was stopped on node '${node}'`;
+  const subject = msg`[notice.guestStoppedOnNode] Guest ${vmidWithName(services.store, vmid)} was stopped on node '${node}'`;
   services.log.error({ vmid, reason: String(reason) }, String(subject));
   await notify(services, {
     severity: 'error',

@@ -78,7 +78,7 @@ function taskEntries({ tasks, settings }: TimelineServices, caller: Caller, quer
       since,
       until,
       limit,
-      ...(query.vmid === undefined ? {} : { vmid: query.vmid, withReplicationProblems: true }),
+      ...(query.vmid === undefined ? {} : { vmid: query.vmid, withJobs: true }),
       ...visibleTasks(caller, settings.node),
     }).rows;
   const [from, to] = [fromMs / 1000, Math.floor(toMs / 1000)];

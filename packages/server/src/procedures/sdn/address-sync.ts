@@ -2,10 +2,12 @@
  * Reconciles what no guest transaction can: the external IPAM and DNS servers, and guests that lack an address, as
  * after a join. Every node compares, and only a node that finds work takes the cluster lock.
  */
+
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { withClusterLock } from '../../cluster/cluster-lock.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
+import { vmidWithName } from '../../guests/guest-name.ts';
 import { currentAssignment } from '../../guests/network/address-allocation.ts';
 import { type Finding, finding, listOf } from '../../host/health-check.ts';
 import { isEnabled } from '../../network/firewall/compile-chain.ts';
@@ -68,7 +70,7 @@ export function* addressFindings(store: ConfigStore): Generator<Finding> {
     yield finding(
       `sdn-address-${vmid}`,
       'warning',
-      msg`[sdnIpam.noAddress] An address could not be allocated to guest ${vmid}.`,
+      msg`[sdnIpam.noAddress] An address could not be allocated to guest ${vmidWithName(store, vmid)}.`,
       { remedy, subject: `guest/${vmid}` },
     );
   const orphans = allocations.filter(({ vmid }) => vmid && !guestOwner(store, vmid));

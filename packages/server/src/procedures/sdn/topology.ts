@@ -1,4 +1,6 @@
 /** Describes all networks with the nodes and guests that are connected to them. */
+
+import { formatNodePort, formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { internalBridge } from '@ryokan/api/methods/network/bridge-order.ts';
 import { nodeNatBridgeLeases } from '@ryokan/api/methods/node/nodes.ts';
@@ -10,6 +12,13 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import { netDevicesOf } from '../../guests/network/net-devices.ts';
+import {
+  canForwardTo,
+  forwardRights,
+  isRevoked,
+  storedPortForwards,
+} from '../../guests/network/port-forwards.ts';
+import { portRangeOfGuest } from '../../guests/network/port-ranges.ts';
 import { interfaces } from '../../network/bridge.ts';
 import { seesBridge } from '../../network/bridge-access.ts';
 import { poolsByVnet } from '../../network/bridge-owners.ts';
@@ -65,7 +74,25 @@ export async function readTopology(services: Services, caller: Caller): Promise<
   return [
     ...vnetsOf(store, caller, nodes, ports),
     ...local.filter(({ vnet }) => seesBridge(store, caller, vnet)),
-  ];
+  ].map((network) =>
+    network.type === 'nat' || canForwardTo(services, network.vnet)
+      ? { ...network, guests: network.guests.map((guest) => withForwards(store, caller, guest)) }
+      : network,
+  );
+}
+
+function withForwards(store: ConfigStore, caller: Caller, guest: Network['guests'][number]) {
+  const { vmid, node } = guest;
+  const forwards = storedPortForwards(store, vmid)
+    .filter((forward) => !isRevoked(store, forward))
+    .map((forward) => {
+      const from = formatNodePort({ ...forward, nodeAddress: forward.nodeAddress ?? forward.node });
+      return `${from} → ${formatPortSpan({ ...forward, port: forward.guestPort })}`;
+    });
+  const mayForward =
+    caller.can(`/vms/${vmid}`, ['VM.Config.Network']) &&
+    forwardRights(caller, node, portRangeOfGuest(store, vmid));
+  return { ...guest, forwards, ...(mayForward ? { 'may-forward': 1 as const } : {}) };
 }
 
 function vnetsOf(store: ConfigStore, caller: Caller, nodes: readonly string[], ports: Ports): Network[] {

@@ -39,7 +39,7 @@ function Usage(props: { row: Resource; of: 'cpu' | 'mem'; share: number | undefi
   );
 }
 
-function useColumns(hideNode: boolean): Column<Resource>[] {
+function useColumns(hideNode: boolean, hasTags: boolean): Column<Resource>[] {
   const t = useT();
   const format = useFormat();
   return [
@@ -64,6 +64,18 @@ function useColumns(hideNode: boolean): Column<Resource>[] {
         </Link>
       ),
     },
+    ...(hasTags
+      ? [
+          {
+            key: 'tags',
+            title: t('guest.tags'),
+            width: '10rem',
+            wide: true,
+            sort: (row: Resource) => row.tags,
+            render: (row: Resource) => <Tags tags={tagsOf(row)} />,
+          },
+        ]
+      : []),
     {
       key: 'status',
       title: t('column.status'),
@@ -131,14 +143,6 @@ function useColumns(hideNode: boolean): Column<Resource>[] {
       sort: (row) => row.uptime,
       render: (row) => (row.uptime ? <Measure text={format.duration(row.uptime)} /> : dash),
     },
-    {
-      key: 'tags',
-      title: t('guest.tags'),
-      width: '11rem',
-      large: true,
-      sort: (row) => row.tags,
-      render: (row) => <Tags tags={tagsOf(row)} />,
-    },
   ];
 }
 
@@ -162,7 +166,10 @@ export function ResourceTable(props: {
       rowKey={({ id, uid }) => `${id} ${uid}`}
       filterBy={filter}
       initialSort={{ key: 'id' }}
-      columns={useColumns(props.hideNode ?? false)}
+      columns={useColumns(
+        props.hideNode ?? false,
+        props.rows.some(({ tags }) => tags),
+      )}
       empty={props.empty}
       actions={props.actions}
       menu={useGuestRowMenu()}

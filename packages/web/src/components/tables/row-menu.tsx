@@ -37,7 +37,7 @@ export function RowMenu(props: {
   return (
     <DropdownMenu
       shouldFocusFirstItemOnOpen
-      popperProps={{ position: 'end' }}
+      popperProps={{ position: 'end', preventOverflow: true }}
       toggle={{
         id,
         size: 'sm',

@@ -1,4 +1,5 @@
 /** The pages that the palette offers. They come from the tab lists, which omit what the user may not open. */
+import { type Can, canOnGuest } from '../../api/privileges.ts';
 import { isGuest, labelOf, pathOf, type Resource } from '../../api/rows.ts';
 import type { PageTab } from '../../components/page-navigation.tsx';
 import type { Translate } from '../../i18n/index.ts';
@@ -43,8 +44,11 @@ const synonyms: Readonly<Record<string, string>> = {
   updates: 'apt upgrade アップグレード 更新',
 };
 
-function tabsOf(t: Translate, row: Resource): PageTab[] {
-  if (isGuest(row)) return guestTabs(t, { type: row.type, serial: false, template: Boolean(row.template) });
+function tabsOf(t: Translate, row: Resource, can: Can): PageTab[] {
+  if (isGuest(row))
+    return guestTabs(t, { type: row.type, serial: false, template: Boolean(row.template) }, (privilege) =>
+      canOnGuest(can, row, privilege),
+    );
   return row.type === 'node' ? nodeTabs(t) : storageTabs(t, row.content ?? '');
 }
 
@@ -74,6 +78,7 @@ export function pagesOf(
   rows: readonly Resource[],
   pathname: string,
   words: readonly string[],
+  can: Can,
 ): Page[] {
   const open = rows.find((row) => `${pathname}/`.startsWith(`/${row.id}/`));
   const unused = unusedClusterTabs(rows);
@@ -100,7 +105,7 @@ export function pagesOf(
   return [
     ...(words.length > 0 ? sections : []),
     ...searchedObjects(rows, open, words).flatMap((row) =>
-      tabsOf(t, row).map((tab) => page(tab, row === open ? 20 : 8, row)),
+      tabsOf(t, row, can).map((tab) => page(tab, row === open ? 20 : 8, row)),
     ),
     ...tabs
       .filter(({ key }) => words.length > 0 || !unused.includes(key))

@@ -90,7 +90,7 @@ export function useMatches(text: string, onGo: (path: string) => void) {
   );
   const found = useMemo(() => {
     const translatable = (translate: Translate): Entry[] => {
-      const pages = pagesOf(translate, rows, pathname, searchWords(text));
+      const pages = pagesOf(translate, rows, pathname, searchWords(text), can);
       return [
         ...[...pages, ...(other ? settingsOf(translate, pages) : [])].map(
           ({ path, ...page }): Entry => ({

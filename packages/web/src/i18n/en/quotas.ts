@@ -27,5 +27,6 @@ export const quotas = {
   'quotas.snapshots': 'Snapshots',
   'quotas.ssh': 'SSH to guest {{vmid}}',
   'quotas.sshKeys': 'SSH keys',
+  'quotas.onlyShared': 'You have no limit of your own. A shared limit applies to all members together.',
   'quotas.unlimited': 'No limit',
 } as const;

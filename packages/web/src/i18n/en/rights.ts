@@ -4,7 +4,14 @@ export const rights = {
   'access.addPermission': 'Add permission',
   'access.group': 'Group',
   'access.members': 'Members',
-  'access.pathHelp': '/ for everything, or a path such as /vms/100, /storage/local or /nodes/pve1',
+  'access.pathAll': '{{objects}} (all)',
+  'access.pathEverything': 'Everything',
+  'access.pathObject': 'Applies to',
+  'access.pathOther': 'Enter a path…',
+  'access.pathUnknown':
+    'Nothing that you can see has the path {{path}}. The permission will apply to an object that gets this path later.',
+  'access.pathHelp':
+    '/ for everything, or a path such as /vms/100, /sdn/zones/localnetwork/vmbr0 or /access/groups',
   'access.propagate': 'Propagate',
   'access.removeFailed': 'Failed to remove {{name}}',
   'access.role': 'Role',

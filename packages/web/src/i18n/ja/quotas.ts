@@ -28,5 +28,6 @@ export const quotas = {
   'quotas.snapshots': 'スナップショット数',
   'quotas.ssh': 'ゲスト {{vmid}} への SSH 接続',
   'quotas.sshKeys': 'SSH 鍵',
+  'quotas.onlyShared': '個人の上限はありません。メンバー全体で共有する上限が適用されます。',
   'quotas.unlimited': '上限なし',
 } as const;

@@ -4,7 +4,14 @@ export const rights = {
   'access.addPermission': 'アクセス権を追加',
   'access.group': 'グループ',
   'access.members': 'メンバー',
-  'access.pathHelp': 'すべての場合は /、個別の場合は /vms/100、/storage/local、/nodes/pve1 など',
+  'access.pathAll': '{{objects}} (すべて)',
+  'access.pathEverything': 'データセンター全体',
+  'access.pathObject': '適用先',
+  'access.pathOther': 'パスを入力…',
+  'access.pathUnknown':
+    'パス {{path}} に該当するものが見つかりません。このアクセス権は、今後このパスに作成されるものに適用されます。',
+  'access.pathHelp':
+    'すべての場合は /、個別の場合は /vms/100、/sdn/zones/localnetwork/vmbr0、/access/groups など',
   'access.propagate': '下位に継承',
   'access.removeFailed': '{{name}} を削除できませんでした',
   'access.role': 'ロール',

@@ -9,6 +9,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
   const access = audits || hasAnyAreaPrivilege('access');
   const mappings = audits || hasAnyAreaPrivilege('mapping');
   const storage = audits || hasAnyAreaPrivilege('storage');
+  const pools = access || ['Pool.Allocate', 'Pool.Teach'].some((name) => hasAreaPrivilege('vms', name));
   return [
     ...tabGroup(t('nav.overview'), [
       { key: 'summary', title: t('tab.summary') },
@@ -19,12 +20,13 @@ export function datacenterTabs(t: Translate): PageTab[] {
       (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'classes', title: t('tab.classes') },
       hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
     ]),
-    ...tabGroup(t('nav.images'), [
-      (storage || hasAreaPrivilege('vms', 'VM.Clone')) && { key: 'images', title: t('nav.images') },
-    ]),
+    ...tabGroup(t('nav.images'), [storage && { key: 'images', title: t('nav.images') }]),
     ...tabGroup(t('tab.storage'), [
       storage && { key: 'storage', title: t('tab.storage') },
-      storage && { key: 'reclaim', title: t('tab.reclaim') },
+      (audits || hasAreaPrivilege('storage', 'Datastore.Allocate')) && {
+        key: 'reclaim',
+        title: t('tab.reclaim'),
+      },
       audits && { key: 'ceph', title: 'Ceph' },
     ]),
     ...tabGroup(t('nav.networks'), [
@@ -52,7 +54,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       access && { key: 'users?part=tokens', title: t('access.tokens') },
       access && { key: 'permissions', title: t('tab.permissions') },
       access && { key: 'permissions?part=roles', title: t('access.roles') },
-      { key: 'pools', title: t('tab.pools') },
+      pools && { key: 'pools', title: t('tab.pools') },
       access && { key: 'realms', title: t('tab.realms') },
     ]),
     ...tabGroup(t('nav.group.activity'), [

@@ -7,6 +7,7 @@ import { type ComponentType, lazy, useState } from 'react';
 import { Navigate, useLocation, useParams } from 'react-router';
 import { type GuestType, kindOf } from '../../api/guest-kinds.ts';
 import { useGuest, useGuestConfig, useIsSingleNode } from '../../api/hooks.ts';
+import { canOnGuest, useCan, useIsPermissionKnown } from '../../api/privileges.ts';
 import { useCall } from '../../api/query.ts';
 import { type Guest, guestDisplayName, pathOf, tagsOf } from '../../api/rows.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
@@ -21,7 +22,7 @@ import { GuestActions } from './actions/guest-actions.tsx';
 import { hasSpice } from './console/viewer-file.ts';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
 import type { GuestTabProps } from './tab-props.ts';
-import { guestTabs } from './tabs.ts';
+import { guestTabs, isRestrictedTab, mayOpenTab } from './tabs.ts';
 
 type Tabs = Readonly<Record<string, ComponentType<GuestTabProps>>>;
 
@@ -73,10 +74,15 @@ export default function GuestPage() {
   const { pathname } = useLocation();
   const vmid = Number(text);
   const { guest, loaded } = useGuest(vmid);
+  const can = useCan();
+  const isPermissionKnown = useIsPermissionKnown();
   if (!guest) return loaded ? <NotFound what={t('guest.notFound', { vmid: text ?? '' })} /> : <Loading />;
   // Redirect if the URL has the wrong guest type, because links do not always know the type.
   if (pathname.split('/')[1] !== guest.type) return <Navigate to={`${pathOf(guest)}/${tab}`} replace />;
   if (!(tab in tabs[guest.type])) return <Navigate to={`${pathOf(guest)}/summary`} replace />;
+  if (isRestrictedTab(tab) && !isPermissionKnown) return <Loading />;
+  if (!mayOpenTab(tab, (privilege) => canOnGuest(can, guest, privilege)))
+    return <Navigate to={`${pathOf(guest)}/summary`} replace />;
   return <GuestFrame key={guest.id} guest={guest} tab={tab} />;
 }
 
@@ -93,6 +99,7 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
   const { node, vmid } = guest;
   const isSingleNode = useIsSingleNode();
   const visible = useVisible();
+  const can = useCan();
   const current = useCall(kindOf(guest).status, { node, vmid }, { everyMs: visible ? 4_000 : 0 });
   const config = useGuestConfig(guest);
   // The status from the resource list takes precedence, because that list is updated immediately. Details
@@ -132,7 +139,11 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
       }
       actions={<GuestActions guest={guest} state={state} spice={hasSpice(config.data?.vga)} />}
       basePath={pathOf(guest)}
-      tabs={guestTabs(t, { type: guest.type, serial, application, template: Boolean(guest.template) })}
+      tabs={guestTabs(
+        t,
+        { type: guest.type, serial, application, template: Boolean(guest.template) },
+        (privilege) => canOnGuest(can, guest, privilege),
+      )}
       tab={tab}
     >
       {guest.error && config.error && !tabsWithoutConfig.has(tab) ? (

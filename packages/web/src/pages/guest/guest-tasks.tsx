@@ -8,6 +8,7 @@ import { api } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
+import { mayConcern } from '../../util/task-text.ts';
 import { missingNodes } from './missing-nodes.ts';
 import { MissingNodesAlert } from './missing-nodes-alert.tsx';
 import type { GuestTabProps } from './tab-props.ts';
@@ -18,7 +19,7 @@ export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
   const paramsFor = (name: string) => ({ node: name, vmid, source: 'all', limit: 500 }) as const;
   const [online, offline] = [useOnlineNodeNames(), useOfflineNodeNames()];
   const primary = offline.includes(node) ? (online[0] ?? node) : node;
-  const answer = useCall(taskList, paramsFor(primary));
+  const answer = useCall(taskList, paramsFor(primary), { staleTime: 0 });
   const others = online.filter((name) => name !== primary);
   const results = useQueries({
     queries: others.map((name) => ({
@@ -28,7 +29,7 @@ export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
   });
   const elsewhere = results.flatMap((result) => result.data ?? []);
   const missing = missingNodes(offline, others, results);
-  useEffect(() => onTaskEnd((task) => void (task.id === String(vmid) && invalidate(taskList))), [vmid]);
+  useEffect(() => onTaskEnd((task) => void (mayConcern(task, vmid) && invalidate(taskList))), [vmid]);
   return (
     <Loaded answer={answer}>
       {(tasks) => (

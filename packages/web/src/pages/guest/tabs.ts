@@ -2,6 +2,21 @@ import type { GuestType } from '../../api/guest-kinds.ts';
 import { type PageTab, tabGroup } from '../../components/page-navigation.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
+/** The tabs that need more than VM.Audit, with the privileges of which one is enough. */
+const tabPrivileges: Readonly<Record<string, readonly string[]>> = {
+  console: ['VM.Console'],
+  serial: ['VM.Console'],
+  log: ['VM.Console'],
+  agent: ['VM.GuestAgent.Audit', 'VM.GuestAgent.Unrestricted'],
+  backups: ['VM.Backup', 'Sys.Audit'],
+  permissions: ['Permissions.Modify', 'VM.Allocate', 'Sys.Audit'],
+};
+
+export const isRestrictedTab = (key: string): boolean => Object.hasOwn(tabPrivileges, key);
+
+export const mayOpenTab = (key: string, has: (privilege: string) => boolean): boolean =>
+  tabPrivileges[key]?.some(has) ?? true;
+
 /**
  * Returns the tabs of a guest. The serial console tab appears only if a VM has a serial port. Templates never
  * run, so they have no console tabs.
@@ -9,10 +24,11 @@ import type { Translate } from '../../i18n/index.ts';
 export function guestTabs(
   t: Translate,
   guest: { type: GuestType; serial: boolean; template: boolean; application?: boolean },
+  has: (privilege: string) => boolean = () => true,
 ): PageTab[] {
   const isVm = guest.type === 'qemu';
   const runs = !guest.template;
-  return [
+  const tabs: PageTab[] = [
     { key: 'summary', title: t('tab.summary') },
     ...tabGroup(t('tab.console'), [
       runs && { key: 'console', title: t('tab.console') },
@@ -42,4 +58,5 @@ export function guestTabs(
       { key: 'timeline', title: t('tab.timeline') },
     ]),
   ];
+  return tabs.filter(({ key }) => mayOpenTab(key, has));
 }

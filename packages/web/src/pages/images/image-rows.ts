@@ -48,8 +48,9 @@ export function useImages(node: string) {
   const { images = [], problems = [] } = options.data ?? {};
   const stored = stores.flatMap(({ kind, files }) =>
     files.map((volume): ImageRow => {
-      const offer = images.find(({ image }) => image === volume.volid);
-      return { key: volume.volid, name: volumeName(volume.volid), kind, volume, offer };
+      const offer = images.find(({ image, volid = image }) => volid === volume.volid);
+      const name = offer?.volid ? offer.description : volumeName(volume.volid);
+      return { key: volume.volid, name, kind, volume, offer };
     }),
   );
   const others = images

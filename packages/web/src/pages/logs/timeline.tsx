@@ -17,7 +17,7 @@ import { TaskState } from '../../components/feedback/task-state.tsx';
 import { useTaskLink } from '../../frame/task-link.ts';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
-import { describeTask } from '../../util/task-text.ts';
+import { describeTask, mayConcern } from '../../util/task-text.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { Choice, TimeFilter, type TimeRange } from './filters.tsx';
 
@@ -45,7 +45,10 @@ export default function Timeline({ guest }: { readonly guest?: { readonly vmid: 
     refetchInterval: 15_000,
   });
   const vmid = guest?.vmid;
-  useEffect(() => onTaskEnd(({ id }) => void (id === String(vmid) && invalidate(clusterTimeline))), [vmid]);
+  useEffect(
+    () => onTaskEnd((task) => void (vmid && mayConcern(task, vmid) && invalidate(clusterTimeline))),
+    [vmid],
+  );
   const missing = [...new Set(query.data?.pages.flatMap((page) => page.missing))];
   const kinds = timelineKinds.filter((known) => !guest || known !== 'cluster');
   return (

@@ -9,16 +9,17 @@ import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useGroupLabel } from './group-label.ts';
 import { roleText } from './names.ts';
+import { PathField } from './path-field.tsx';
 import { PrivilegeList } from './role-details.tsx';
 
 type Subject = 'users' | 'groups' | 'tokens';
 
-/** Dialog for granting a role to a user, group or token. The user enters the path unless `path` is given. */
+/** Dialog for granting a role to a user, group or token. The user picks the object unless `path` is given. */
 export function AddPermissionDialog(props: { path?: string; onClose: () => void }) {
   const t = useT();
   const { data: roles } = useCall(roleList, {});
   const [{ path, subject, who, role, propagate }, bind, set] = useFields({
-    path: props.path ?? '/',
+    path: props.path ?? '',
     subject: 'users' as Subject,
     who: '',
     role: 'PVEAuditor',
@@ -36,15 +37,11 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
       request={requestOf(aclUpdate, { path: path.trim(), roles: role, propagate, [subject]: who.trim() })}
       refresh={[aclList, permissionWho, permissionWhy]}
     >
-      <TextField
-        {...bind('path', 'acl-path')}
-        required={props.path === undefined}
-        check={(text) => (text.startsWith('/') ? undefined : t('problem.pathNotAbsolute'))}
-        label={t('word.path')}
-        help={props.path === undefined ? t('access.pathHelp') : undefined}
-        mono
-        disabled={props.path !== undefined}
-      />
+      {props.path === undefined ? (
+        <PathField {...bind('path')} />
+      ) : (
+        <TextField {...bind('path', 'acl-path')} label={t('word.path')} mono disabled />
+      )}
       <SelectField
         id="acl-subject"
         label={t('access.subject')}

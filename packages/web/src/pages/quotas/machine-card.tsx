@@ -6,6 +6,7 @@ import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useGuestConfig } from '../../api/hooks.ts';
+import { canOnGuest, useCan } from '../../api/privileges.ts';
 import { type Guest, guestDisplayName, guestState } from '../../api/rows.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
@@ -20,6 +21,7 @@ import { amountText } from './quota-usage.tsx';
 
 export function MachineCard({ guest }: { guest: Guest }) {
   const t = useT();
+  const can = useCan();
   const path = `/${guest.type}/${guest.vmid}`;
   return (
     <Panel className="ry-machine" title={guestDisplayName(guest)} actions={<StateBadge row={guest} />}>
@@ -35,7 +37,9 @@ export function MachineCard({ guest }: { guest: Guest }) {
         ) : null}
         <div className="ry-machine-actions">
           <GuestActions guest={guest} state={guestState(guest)} spice={false} />
-          <Link to={`${path}/console`}>{t('tab.console')}</Link>
+          {canOnGuest(can, guest, 'VM.Console') ? (
+            <Link to={`${path}/console`}>{t('tab.console')}</Link>
+          ) : null}
           <Link to={`${path}/summary`}>{t('word.details')}</Link>
         </div>
         <MissingKeys guest={guest} />

@@ -32,12 +32,15 @@ export function useQuotas() {
   return useCall(quotaList, {}, { everyMs: 15_000, staleTime: 0 });
 }
 
+/** Shows the pool's own limits. Those of a parent pool are shared with others, and appear only once they are used up. */
 export function QuotaMeters({ quota }: { quota: Quota }) {
   const t = useT();
-  if (Object.keys(quota.left).length === 0) return <p>{t('quotas.unlimited')}</p>;
+  const shown = quotaResources.filter((name) => quota.limits[name] !== undefined || quota.left[name] === 0);
+  if (shown.length === 0)
+    return <p>{t(Object.keys(quota.left).length === 0 ? 'quotas.unlimited' : 'quotas.onlyShared')}</p>;
   return (
     <div className="ry-form-grid">
-      {quotaResources.map((resource) => {
+      {shown.map((resource) => {
         const left = quota.left[resource];
         const used = quota.used[resource] ?? 0;
         return left === undefined ? null : (

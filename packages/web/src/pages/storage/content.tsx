@@ -23,6 +23,8 @@ import { Time } from '../../components/time.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { isWritableStorage } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
+import { useLaunchPath } from '../launch/launch-path.ts';
+import { useBackupProtection } from './backup-protection.ts';
 
 const UploadDialog = lazy(() =>
   import('../../forms/upload-dialog.tsx').then((all) => ({ default: all.UploadDialog })),
@@ -83,6 +85,8 @@ export function StorageContent({
   const t = useT();
   const format = useFormat();
   const navigate = useNavigate();
+  const protection = useBackupProtection();
+  const launchPath = useLaunchPath(node, content === 'vztmpl' || content === 'import');
   const [open, setOpen] = useState<Open>();
   const answer = useCall(volumeList, { node, storage, content });
   const { refetch } = answer;
@@ -122,6 +126,7 @@ export function StorageContent({
         <>
           {content === 'backup' ? (
             <>
+              {volume.protected ? <Badge tone="info">{t('backup.protected')}</Badge> : null}
               <DamageBadges volume={volume} />{' '}
             </>
           ) : null}
@@ -204,6 +209,9 @@ export function StorageContent({
     },
   ];
   const entries = (volume: Volume): MenuEntry[] => [
+    ...[launchPath(volume.volid) ?? []]
+      .flat()
+      .map((path) => ({ key: 'launch', label: t('launch.submit'), onClick: () => navigate(path) })),
     ...(createLink && hasAreaPrivilege('vms', 'VM.Allocate')
       ? [
           {
@@ -238,6 +246,7 @@ export function StorageContent({
             label: t('content.editNotes'),
             onClick: () => setOpen({ dialog: 'notes', volume }),
           },
+          protection.entry(node, volume),
         ]
       : []),
     ...(kind && hasAreaPrivilege('storage', 'Datastore.Allocate')
@@ -249,7 +258,7 @@ export function StorageContent({
             key: 'remove',
             label: t('action.remove'),
             danger: true,
-            reason: volume.protected ? t('reason.protected') : undefined,
+            reason: protection.removalObstacle(volume),
             onClick: () => setOpen({ dialog: 'remove', volume }),
           },
         ]

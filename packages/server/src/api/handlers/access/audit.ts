@@ -21,7 +21,11 @@ const inMilliseconds = ({ since, until, ...filter }: Filters) => ({
 export function auditHandlers(table: HandlerTable, { audit, store, settings }: DaemonServices): void {
   table.on(auditList, async ({ limit = 100, before, ...filter }) => {
     await audit.flush();
-    return queryAudit(audit.folder, { ...inMilliseconds(filter), before, limit }) as never;
+    const records = await queryAudit(audit.folder, { ...inMilliseconds(filter), before, limit });
+    return records.map((record) => {
+      const method = table.get(record.operation ?? '')?.method;
+      return { ...record, route: method?.path, 'task-type': method?.task?.type };
+    }) as never;
   });
   table.on(auditExport, async (filter) => {
     await audit.flush();

@@ -132,10 +132,19 @@ function runHandlers(table: HandlerTable, services: DaemonServices): void {
     skipInDryRun(`runs the backup job '${id}'`);
     await reportJobPrune(services, job, node, call);
   };
-  table.on(backupJobStart, ({ id }, call) => startJobEverywhere(services, authorizedJob(id, call)), { plan });
-  table.on(backupJobJoinRun, ({ id, time }, call) => startJobHere(services, authorizedJob(id, call), time), {
-    plan,
-  });
+  table.on(
+    backupJobStart,
+    ({ id }, call) => startJobEverywhere(services, authorizedJob(id, call), call.user),
+    { plan },
+  );
+  table.on(
+    backupJobJoinRun,
+    ({ id, time, 'started-by': startedBy }, call) =>
+      startJobHere(services, authorizedJob(id, call), { time, startedBy }),
+    {
+      plan,
+    },
+  );
   table.on(backupJobRuns, ({ id }) => {
     const isOnline = (node: string) => node === services.settings.node || services.peers.isOnline(node);
     const listed = id === undefined ? jobs(store, jobSectionType) : [requireJob(store, jobSectionType, id)];

@@ -38,6 +38,7 @@ import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
 import { runAt, startSnapshotJob, trackRun } from '../../../snapshot-jobs/schedule.ts';
 import { jobRuns } from '../../../tasks/jobs/history.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
+import { jobUser } from '../../../tasks/tasks.ts';
 import { randomId } from '../../../util/random-id.ts';
 import { deletedSnapshot } from '../../consequences/snapshots.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -47,6 +48,7 @@ export function snapshotJobTaskHandlers(table: HandlerTable, services: Services)
   const { store } = services;
   table.onTask(nodeSnapshotJobRun, {
     check: ({ id }) => void requireJob(store, type, id),
+    taskUser: (params) => jobUser(params['started-by']),
     run({ id, vmid }, task) {
       const client = clusterClient(services, { signal: task.signal });
       const follow = async (node: string, moved: number) =>
@@ -131,7 +133,7 @@ function changeHandlers(table: HandlerTable, services: Services): void {
     await removeJob(store, type, authorized(id, call).id, call.user);
     return null;
   });
-  table.on(snapshotJobStart, ({ id }, call) => startSnapshotJob(services, authorized(id, call)), {
+  table.on(snapshotJobStart, ({ id }, call) => startSnapshotJob(services, authorized(id, call), call.user), {
     plan({ id }, call) {
       const job = authorized(id, call);
       skipInDryRun(`runs the snapshot job '${id}'`);

@@ -1,7 +1,9 @@
 /** Handlers for the addresses of guests and for port forwarding. */
 import { parsePortSpan } from '@ryokan/api/display/port-span.ts';
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
+  addressCheck,
   lxcAddresses,
   portForwardAdd,
   portForwardList,
@@ -11,11 +13,12 @@ import {
   portRangeSet,
   qemuAddresses,
 } from '@ryokan/api/methods/network/guest-network.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { assertPoolExists } from '../../../access/pools.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type GuestType, guestOwner } from '../../../guests/core/guest-store.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
+import { addressConflict } from '../../../guests/network/address-conflicts.ts';
 import { findGuestAddresses, watchGuestAddresses } from '../../../guests/network/addresses.ts';
 import { netDevicesOf } from '../../../guests/network/net-devices.ts';
 import { isSpanInRange } from '../../../guests/network/port-choice.ts';
@@ -35,6 +38,7 @@ import {
   setPortRange,
 } from '../../../guests/network/port-ranges.ts';
 import { applyPortForwards, listPortForwards } from '../../../guests/network/port-routing.ts';
+import { seesBridge } from '../../../network/bridge-access.ts';
 import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -86,6 +90,11 @@ export function guestNetworkHandlers(table: HandlerTable, services: Services): v
 
   table.on(qemuAddresses, ({ vmid }, call) => addresses('qemu', vmid, call));
   table.on(lxcAddresses, ({ vmid }, call) => addresses('lxc', vmid, call));
+  table.on(addressCheck, ({ tag, ...wanted }, call) =>
+    seesBridge(store, call, wanted.bridge)
+      ? withTexts({ warning: addressConflict(services, call, { ...wanted, tag: tag?.toString() }) })
+      : {},
+  );
   table.on(portForwardList, () => forwards());
   table.on(portForwardAdd, async ({ vmid, proto, ...params }, call) => {
     const node = guestOwner(store, vmid)?.node ?? settings.node;

@@ -28,6 +28,7 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
     const { userfilter, statusfilter, node: _node, ...filter } = params;
     const { rows, total } = tasks.list({
       ...filter,
+      withJobs: true,
       ...(userfilter === undefined ? {} : { user: userfilter }),
       ...(statusfilter === undefined ? {} : { statusfilter: splitList(statusfilter) }),
       ...visibleTasks(call, settings.node),

@@ -3,21 +3,22 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { backupJobJoinRun } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { hasFeature } from '../../../cluster/features.ts';
+import { readMembers } from '../../../cluster/members-document.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { BackupServices } from '../../core/services.ts';
-import { performJob, reportJobFailure } from '../jobs.ts';
+import { type JobRun, performJob, reportJobFailure } from '../jobs.ts';
 import { guestsOfJob } from './participants.ts';
 
 /** Resolves with the UPID as soon as the task has started, or with null if this node has nothing to do. */
 export function startJobHere(
   services: BackupServices,
   job: Section,
-  time: number,
-  selected = guestsOfJob(services, job),
+  run: Omit<JobRun, 'onStart'>,
 ): Promise<string | null> {
   return new Promise((resolve, reject) => {
-    performJob(services, job, { time, selected, onStart: resolve })
+    performJob(services, job, { ...run, onStart: resolve })
       .then(
         () => resolve(null),
         (error: unknown) => {
@@ -31,7 +32,11 @@ export function startJobHere(
   });
 }
 
-export async function startJobEverywhere(services: BackupServices, job: Section): Promise<string[]> {
+export async function startJobEverywhere(
+  services: BackupServices,
+  job: Section,
+  startedBy?: string,
+): Promise<string[]> {
   const here = services.settings.node;
   const time = Math.floor(Date.now() / 1000);
   const selected = guestsOfJob(services, job);
@@ -39,9 +44,20 @@ export async function startJobEverywhere(services: BackupServices, job: Section)
   const nodes = new Set([here, sectionValue(job, 'node') ?? here, ...selected.map(({ node }) => node)]);
   return startOnNodes(nodes, (node) =>
     node === here
-      ? startJobHere(services, job, time, selected)
-      : clusterClient(services).send(node, backupJobJoinRun, { node, id: job.id, time }),
+      ? startJobHere(services, job, { time, selected, startedBy })
+      : clusterClient(services).send(node, backupJobJoinRun, {
+          node,
+          id: job.id,
+          time,
+          ...starterParam(services, node, startedBy),
+        }),
   );
+}
+
+/** Without the flag `job-starter`, the other node lists its part of the run as root@pam's. */
+export function starterParam({ store }: BackupServices, node: string, startedBy: string | undefined) {
+  const member = readMembers(store)?.nodes[node];
+  return startedBy && member && hasFeature(member, 'job-starter') ? { 'started-by': startedBy } : {};
 }
 
 /** Returns the UPIDs. A node that fails does not keep the others from starting, but the call then rejects. */

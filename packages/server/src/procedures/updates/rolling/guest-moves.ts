@@ -1,4 +1,5 @@
 /** Takes the running guests off a node and brings them back. Both can be repeated after an interruption. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { haStatus, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
 import { lxcShutdown, lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -12,6 +13,7 @@ import { pollSeconds } from '../../../cluster/rpc/cluster-client.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../../guests/core/ha-start.ts';
 import { waitForReportedServices } from '../../../guests/service-check/start-order.ts';
+import { vmidWithName } from '../../../guests/guest-name.ts';
 import { shutdownTimeoutOf, startupGroups } from '../../../guests/startup-order.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { waitForHaRequest } from '../../../ha/request-outcome.ts';
@@ -188,7 +190,7 @@ async function warnOfStoppedGuests(
   for (const { vmid } of moves)
     if (guestOwner(store, vmid)?.node === node && !running.has(vmid))
       task.warn(
-        msg`[updates.returnedStopped] Guest ${vmid} was running before the update, and is now stopped`,
+        msg`[updates.returnedStopped] Guest ${vmidWithName(store, vmid)} was running before the update, and is now stopped`,
       );
 }
 

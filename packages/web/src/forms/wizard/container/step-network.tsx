@@ -2,6 +2,7 @@ import { Button, ExpandableSection } from '@patternfly/react-core';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
 import { BridgeField } from '../../bridge-field.tsx';
+import { useAddressWarning } from '../../core/address-warning.ts';
 import { bindingsOf } from '../../core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../fields.tsx';
 import { problemText } from '../wizard-state.ts';
@@ -131,7 +132,8 @@ const ipv6: readonly StaticField[] = [
 
 function StaticFields({ id, nic, onChange, fields }: NetDeviceProps & { fields: readonly StaticField[] }) {
   const t = useT();
-  const { problems } = useContainer();
+  const { draft, problems } = useContainer();
+  const warning = useAddressWarning({ ...nic, node: draft.node }, fields === ipv4 ? nic.ip : nic.ip6);
   return (
     <div className="ry-form-grid">
       {fields.map(({ key, label, placeholder, required = false }) => (
@@ -142,6 +144,7 @@ function StaticFields({ id, nic, onChange, fields }: NetDeviceProps & { fields: 
           placeholder={placeholder}
           required={required}
           mono
+          warning={required ? warning : undefined}
           value={nic[key]}
           onChange={(value) => onChange({ [key]: value })}
           problem={problemText(problems, `${id}.${key}`)}

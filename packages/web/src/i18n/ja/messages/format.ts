@@ -38,7 +38,8 @@ export const format = {
   'format.roleName': 'ロール名',
   'format.startupOrder': '起動順序 (例: order=1,up=30)',
   'format.storageIdentifier': 'ストレージ ID',
-  'format.tag': 'タグ',
+  'format.tagRule':
+    'タグ「{0}」に使用できない文字があります。半角英数字と _ を使用してください。2 文字目以降には - + . も使用できます。',
   'format.timeZone': 'タイムゾーン (例: Asia/Tokyo、または host)',
   'format.tokenId': 'トークン ID',
   'format.tokenName': 'トークン名',

@@ -157,6 +157,9 @@ export const network = {
   'network.forwardOutsideRange': '{0} の範囲のポートを指定してください。',
   'network.forwardLimit':
     'ゲスト {0} の転送ポート数は上限の {1} に達しています。先にいずれかを削除してください。',
+  'network.anotherGuest': '別のゲスト',
+  'network.addressConflict':
+    '{2} のアドレス {1} は、すでに {0} が使用しています。両方を実行すると接続できなくなります。別のアドレスを指定してください。',
   'network.badPortRange': '1024 から 65535 のポートを、小さい番号から順に指定してください。',
   'network.noPortRange': '該当するポート範囲は委任されていません。',
   'network.noProbeNamespace': '検査用のネットワーク名前空間を作成できませんでした。',

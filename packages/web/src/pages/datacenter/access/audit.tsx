@@ -17,6 +17,7 @@ import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { describeCall, verbWords } from './audit-text.ts';
 
 type Row = ResultOf<typeof auditList>[number];
 type Verdict = ResultOf<typeof auditVerify>;
@@ -50,6 +51,7 @@ export default function Audit() {
     <Loaded answer={auditQuery}>
       {(records) => (
         <DataTable<Row>
+          wraps
           label={t('tab.audit')}
           rows={records}
           rowKey={({ seq }) => String(seq)}
@@ -63,35 +65,20 @@ export default function Audit() {
             {
               key: 'user',
               title: t('column.user'),
-              render: ({ user: name }) => <span className="ry-id">{name || t('audit.nobody')}</span>,
-            },
-            {
-              key: 'from',
-              title: t('account.address'),
-              wide: true,
-              render: ({ from }) => <span className="ry-id">{from}</span>,
-            },
-            {
-              key: 'call',
-              title: t('audit.call'),
-              width: 'min(28rem, 34vw)',
-              render: (row) => (
-                <span className="ry-id" title={detailsOf(row)}>
-                  {row.method} {row.path}
-                </span>
+              width: 'min(15rem, 24vw)',
+              render: ({ user: name, from }) => (
+                <>
+                  <div className="ry-id">{name || t('audit.nobody')}</div>
+                  <div className="ry-subtle">{from}</div>
+                </>
               ),
             },
+            { key: 'action', title: t('audit.action'), render: (row) => <Action row={row} /> },
             {
               key: 'result',
               title: t('word.result'),
               width: 'min(8rem, 23vw)',
               render: ({ result: outcome }) => <Badge tone={tones[outcome]}>{t(resultKeys[outcome])}</Badge>,
-            },
-            {
-              key: 'reason',
-              title: t('word.reason'),
-              wide: true,
-              render: ({ reason }) => <span lang="en">{reason}</span>,
             },
           ]}
           empty={<Empty title={t('audit.nothing')} />}
@@ -130,7 +117,7 @@ export default function Audit() {
               >
                 <FormSelectOption value="" label={t('audit.allMethods')} />
                 {methods.map((option) => (
-                  <FormSelectOption key={option} value={option} label={option} />
+                  <FormSelectOption key={option} value={option} label={t(verbWords[option])} />
                 ))}
               </FormSelect>
               <Button
@@ -178,6 +165,18 @@ function VerifyButton() {
 const isOneOf = <T extends string>(values: readonly T[], text: string): text is T =>
   (values as readonly string[]).includes(text);
 
-function detailsOf({ params, agent, upid }: Row): string {
-  return [params ? JSON.stringify(params) : '', agent ?? '', upid ?? ''].filter(Boolean).join('\n');
+const maxDetailsLength = 200;
+
+function Action({ row }: { row: Row }) {
+  const { text, details } = describeCall(row);
+  const { method, path, agent, upid, reason } = row;
+  return (
+    <div title={[`${method} ${path}`, details, agent, upid].filter(Boolean).join('\n')}>
+      <div>{text}</div>
+      <div className="ry-subtle" lang="en">
+        {details.length > maxDetailsLength ? `${details.slice(0, maxDetailsLength)}…` : details}
+      </div>
+      <div lang="en">{reason}</div>
+    </div>
+  );
 }

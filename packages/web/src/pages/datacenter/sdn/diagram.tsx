@@ -3,12 +3,12 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { sdnTopology } from '@ryokan/api/methods/sdn/overview.ts';
-import { useState } from 'react';
+import { lazy, Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
-import { isGuest, pathOf, type Resource } from '../../../api/rows.ts';
+import { type Guest, isGuest, pathOf, type Resource } from '../../../api/rows.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -19,6 +19,8 @@ import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { EditNetworkDialog, PrivateNetworkDialog, RemoveNetworkDialog } from './private-dialog.tsx';
 import { polled } from './refresh.ts';
 import { ZoneStatus } from './status-dialog.tsx';
+
+const ForwardsDialog = lazy(() => import('./forwards-dialog.tsx'));
 
 type Network = ResultOf<typeof sdnTopology>[number];
 
@@ -68,6 +70,7 @@ function Segment({ network, resources }: { network: Network; resources: Readonly
   const t = useT();
   const mayChange = useCan()('/sdn', 'SDN.Allocate');
   const [dialog, setDialog] = useState<'edit' | 'remove'>();
+  const [forwarded, setForwarded] = useState<Guest>();
   const { vnet, label, zone, type, tag, pool, guests } = network;
   const name = label ?? vnet;
   const isLocal = type === 'nat' || type === 'bridge';
@@ -83,7 +86,8 @@ function Segment({ network, resources }: { network: Network; resources: Readonly
     !isLocal && !network.private && `${t('sdn.zone')} ${zone} (${type})`,
     tag && `${type === 'vlan' || type === 'qinq' ? 'VLAN' : 'VNI'} ${tag}`,
   ];
-  const guestItem = ({ vmid, addresses }: Network['guests'][number]) => {
+  const guestItem = (guest: Network['guests'][number]) => {
+    const { vmid, addresses, forwards = [] } = guest;
     const row = resources.get(`qemu/${vmid}`) ?? resources.get(`lxc/${vmid}`);
     return (
       <li key={vmid}>
@@ -95,6 +99,18 @@ function Segment({ network, resources }: { network: Network; resources: Readonly
           vmid
         )}
         <span className="ry-id">{addresses.join(', ')}</span>
+        {forwards.map((forward) => (
+          <span key={forward} className="ry-id ry-sdn-forward">
+            {forward}
+          </span>
+        ))}
+        {guest['may-forward'] && row && isGuest(row) && !row.template ? (
+          <span className="ry-sdn-forward">
+            <Button variant="link" isInline onClick={() => setForwarded(row)}>
+              {t('portForward.title')}
+            </Button>
+          </span>
+        ) : null}
       </li>
     );
   };
@@ -116,6 +132,9 @@ function Segment({ network, resources }: { network: Network; resources: Readonly
   return (
     <Panel title={name} actions={network.private && mayChange ? actions : null}>
       {dialog ? <Dialog vnet={vnet} name={name} onClose={() => setDialog(undefined)} /> : null}
+      <Suspense>
+        {forwarded ? <ForwardsDialog guest={forwarded} onClose={() => setForwarded(undefined)} /> : null}
+      </Suspense>
       <p className="ry-subtle">{facts.filter(Boolean).join(' · ')}</p>
       <ul className={type === 'simple' ? 'ry-sdn-segment ry-sdn-separate' : 'ry-sdn-segment'}>
         {nodes.map((node) => {

@@ -4,16 +4,18 @@ import PlayIcon from '@patternfly/react-icons/dist/esm/icons/play-icon';
 import PowerOffIcon from '@patternfly/react-icons/dist/esm/icons/power-off-icon';
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import type { ReactNode } from 'react';
+import { useNavigate } from 'react-router';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import { MenuEntries, type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { useLaunchPath } from '../../launch/launch-path.ts';
 import { openSpice } from '../console/spice.ts';
 import { manageEntries, powerEntries } from './guest-menu.ts';
 
-/** Action buttons of a guest. Unavailable actions stay visible, but are disabled and show the reason. */
+/** Action buttons of a guest. An action that its state rules out is disabled and shows the reason. */
 export function GuestActions(props: { guest: Guest; state: GuestState; spice: boolean }) {
   const { guest, state, spice } = props;
   const t = useT();
@@ -35,7 +37,10 @@ export function GuestActions(props: { guest: Guest; state: GuestState; spice: bo
   return (
     <>
       {state.template ? (
-        <ActionButton entry={clone} icon={<CloneIcon />} />
+        <>
+          <LaunchButton guest={guest} />
+          <ActionButton entry={clone} icon={<CloneIcon />} />
+        </>
       ) : (
         <>
           <ActionButton entry={canResume ? resume : find('start')} icon={<PlayIcon />} />
@@ -47,10 +52,23 @@ export function GuestActions(props: { guest: Guest; state: GuestState; spice: bo
       )}
       <RowMenu
         label={t('guest.moreMenu')}
-        entries={spice && !state.template ? [...manage.slice(0, 1), viewer, ...manage.slice(1)] : manage}
+        entries={
+          spice && manage[0]?.key === 'console' ? [...manage.slice(0, 1), viewer, ...manage.slice(1)] : manage
+        }
       />
     </>
   );
+}
+
+function LaunchButton({ guest }: { guest: Guest }) {
+  const t = useT();
+  const navigate = useNavigate();
+  const path = useLaunchPath(guest.node, guest.status !== 'unknown')(guest.vmid);
+  return path ? (
+    <Button icon={<PlayIcon />} onClick={() => navigate(path)}>
+      {t('launch.submit')}
+    </Button>
+  ) : null;
 }
 
 /** Split button for Shut down, with the other power actions in its dropdown. */

@@ -6,7 +6,16 @@ import type { BulkProgress } from '../bulk/bulk-progress.ts';
 import { confirmText, runAction } from './guest-run.ts';
 
 /** Actions that have their own form. */
-export type FormAction = 'clone' | 'migrate' | 'template' | 'saveImage' | 'hibernate' | 'remove';
+export type FormAction =
+  | 'clone'
+  | 'migrate'
+  | 'template'
+  | 'saveImage'
+  | 'hibernate'
+  | 'rename'
+  | 'snapshot'
+  | 'backup'
+  | 'remove';
 
 export type BulkAction =
   PowerAction | 'snapshot' | 'backup' | 'tags' | 'pool' | 'rollback' | 'migrate' | 'remove';

@@ -4,14 +4,17 @@ import { type Guest, guestState } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
+import BackupDialog from '../backups/backup-dialog.tsx';
 import { BulkDialog } from '../bulk/bulk-dialogs.tsx';
 import { ResultsDialog } from '../bulk/results-dialog.tsx';
+import { SnapshotDialog } from '../snapshots/snapshot-dialogs.tsx';
 import CloneDialog from './clone-dialog.tsx';
 import { type GuestDialogRequest, setGuestDialog } from './guest-dialog-state.ts';
 import { actionLabels, actionRequest, confirmText, shutdownTasks } from './guest-run.ts';
 import HibernateDialog from './hibernate-dialog.tsx';
 import MigrateDialog from './migrate-dialog.tsx';
 import RemoveGuestDialog from './remove-dialog.tsx';
+import RenameDialog from './rename-dialog.tsx';
 import SaveImageDialog from './save-image-dialog.tsx';
 import TemplateDialog from './template-dialog.tsx';
 
@@ -33,6 +36,12 @@ export default function GuestDialogs({ question: request }: { question: GuestDia
       return <SaveImageDialog {...props} />;
     case 'hibernate':
       return <HibernateDialog {...props} />;
+    case 'rename':
+      return <RenameDialog {...props} />;
+    case 'snapshot':
+      return <SnapshotDialog {...props} />;
+    case 'backup':
+      return <BackupDialog {...props} state={guestState(guest)} />;
     case 'remove':
       return <RemoveGuestDialog {...props} />;
     default:

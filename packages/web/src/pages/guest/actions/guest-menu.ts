@@ -1,4 +1,5 @@
 /** Builds the action menu of a guest, which is shared by the tables, the resource tree and the guest page. */
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import {
   type ActionState,
   type GuestAction,
@@ -9,7 +10,7 @@ import type { PowerAction } from '../../../api/guest-kinds.ts';
 import { type Can, canOnGuest } from '../../../api/privileges.ts';
 import { type Guest, guestState } from '../../../api/rows.ts';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
-import type { Translate } from '../../../i18n/index.ts';
+import type { PlainKey, Translate } from '../../../i18n/index.ts';
 import { actionStates } from './action-states.ts';
 import { type FormAction, requestAction, setGuestDialog } from './guest-dialog-state.ts';
 import { actionLabels, openConsoleWindow, reasonText, supportsPowerAction } from './guest-run.ts';
@@ -56,6 +57,7 @@ const isRisky = (action: GuestAction) => action === 'stop' || action === 'reset'
 /** Returns the entries for the power actions, in menu order. */
 export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'nodes'>): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
+  if (!canOnGuest(can, guest, 'VM.PowerMgmt')) return [];
   const actions = new Map(actionStates(guest, state).map((actionState) => [actionState.action, actionState]));
   const entry = (action: PowerAction): MenuEntry => ({
     key: action,
@@ -78,43 +80,49 @@ export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'node
     );
 }
 
-/** Returns the entries for console, clone, migrate, save as image, convert to template and remove. */
+/** Returns the other entries. Those for which the user lacks the privilege are left out. */
 export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
   const actions = new Map(guestActions(state).map((actionState) => [actionState.action, actionState]));
-  const form = (
-    action: Exclude<FormAction, 'hibernate' | 'saveImage'>,
-    more: Partial<MenuEntry> = {},
-  ): MenuEntry => ({
-    key: action,
-    label: t(actionLabels[action]),
-    reason: actionBlockingReason(actions.get(action), guest, state, can, t),
-    onClick: () => setGuestDialog({ guest, action }),
-    ...more,
-  });
-  const console: MenuEntry = {
-    key: 'console',
-    label: t('console.popup'),
-    reason: actionBlockingReason(actions.get('console'), guest, state, can, t),
-    divided: true,
-    onClick: () => openConsoleWindow(guest),
+  /** `rule` is the action whose conditions on the state apply. */
+  const entry = (
+    rule: GuestAction,
+    more: Partial<MenuEntry> & Pick<MenuEntry, 'onClick'>,
+    privilege = privileges[rule] ?? '',
+  ): MenuEntry[] => {
+    if (!canOnGuest(can, guest, privilege)) return [];
+    const obstacle = actions.get(rule)?.reason;
+    const reason = obstacle && reasonText(obstacle.key, state.lock, t);
+    return [{ key: rule, label: t(actionLabels[rule]), reason, ...more }];
   };
-  const saveImage = form('clone', {
-    key: 'saveImage',
-    label: t('guest.saveImage'),
-    onClick: () => setGuestDialog({ guest, action: 'saveImage' }),
+  const form = (action: FormAction, label?: PlainKey) => ({
+    key: action,
+    ...(label ? { label: t(label) } : {}),
+    onClick: () => setGuestDialog({ guest, action }),
   });
+  const unlessTemplate = (entries: MenuEntry[]) => (state.template ? [] : entries);
+  const ifStorage = (entries: MenuEntry[]) => (hasAreaPrivilege('storage', 'Datastore.AllocateSpace') ? entries : []);
+  const editTags = () => setGuestDialog({ guests: [guest], action: 'tags' });
   return [
-    ...(state.template ? [] : [console]),
-    form('clone'),
-    ...(options.nodes > 1 ? [form('migrate')] : []),
-    ...(state.template ? [] : [saveImage, form('template')]),
-    form('remove', { divided: true, danger: true }),
+    ...unlessTemplate(
+      entry('console', { label: t('console.popup'), divided: true, onClick: () => openConsoleWindow(guest) }),
+    ),
+    ...unlessTemplate(entry('snapshot', form('snapshot'))),
+    // Like a clone, a backup needs an unlocked guest or template on a node that is online.
+    ...ifStorage(entry('clone', form('backup', 'guest.backUp'), 'VM.Backup')),
+    ...entry('edit', form('rename', 'guest.rename'), 'VM.Config.Options'),
+    ...entry('edit', { key: 'tags', label: t('guest.tags'), onClick: editTags }, 'VM.Config.Options'),
+    ...(state.template ? entry('clone', form('clone')) : ifStorage(entry('clone', form('clone')))),
+    ...(options.nodes > 1 ? entry('migrate', form('migrate')) : []),
+    ...unlessTemplate(ifStorage(entry('clone', form('saveImage', 'guest.saveImage')))),
+    ...unlessTemplate(entry('template', form('template'))),
+    ...entry('remove', { ...form('remove'), divided: true, danger: true }),
   ];
 }
 
-/** Returns the full menu for a table row. Templates have no power actions. */
+/** Returns the full menu for a table row. To fit the screen, it omits the power actions that the state rules out. */
 export function guestMenu(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
   const power = guest.template ? [] : powerEntries(guest, options);
-  return [...power, ...manageEntries(guest, options)];
+  const possible = power.filter(({ reason }) => reason === undefined);
+  return [...(possible.length > 0 ? possible : power.slice(0, 1)), ...manageEntries(guest, options)];
 }

@@ -1,7 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import SaveIcon from '@patternfly/react-icons/dist/esm/icons/save-icon';
 import { backupVerify } from '@ryokan/api/methods/backup/backup-verification.ts';
-import { volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { lazy, Suspense, useEffect, useState } from 'react';
 import { useFormerGuests } from '../../../api/former-guests.ts';
@@ -11,7 +10,7 @@ import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
-import { useStorages, type Volume, volumeName } from '../../../api/volumes.ts';
+import { useStorages, volumeName } from '../../../api/volumes.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { BootTestBadge } from '../../../components/boot-test-badge.tsx';
 import { DamageBadges } from '../../../components/damage-badges.tsx';
@@ -23,6 +22,7 @@ import { type Column, DataTable } from '../../../components/tables/data-table.ts
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { isImmutable, useBackupProtection } from '../../storage/backup-protection.ts';
 import { MissingNodesAlert } from '../missing-nodes-alert.tsx';
 import type { GuestTabProps } from '../tab-props.ts';
 import { GuestFindings } from './findings.tsx';
@@ -56,8 +56,6 @@ const taskTypes = new Set([
   'vzcopy',
 ]);
 
-const isImmutable = (volume: Volume): boolean => (volume['immutable-until'] ?? 0) * 1000 > Date.now();
-
 /** Lists the backups of a guest across all storages of the cluster. */
 export default function Backups({ guest, state }: GuestTabProps) {
   const t = useT();
@@ -83,18 +81,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
       : undefined;
   const noBackupReason = reason ?? (isOffline ? t('backup.nodeOffline') : noStorage);
   const columns = useColumns(guest, backups, (volume) => setOpen({ dialog: 'result', volume }));
-  const format = useFormat();
-  const protect = (volume: GuestBackup) =>
-    run(t('config.failed'), async () => {
-      const { volid: id, protected: before } = volume;
-      await api.call(volumeUpdate, {
-        node: volume.node,
-        storage: storageOf(id),
-        volume: id,
-        protected: !before,
-      });
-      refetchBackups();
-    });
+  const protection = useBackupProtection();
   const verify = (volume: GuestBackup) =>
     run(t('backup.verifyFailed'), () => api.call(backupVerify, { node: volume.node, volume: volume.volid }));
   const entries = (volume: GuestBackup): MenuEntry[] => [
@@ -125,21 +112,12 @@ export default function Backups({ guest, state }: GuestTabProps) {
       reason,
       onClick: () => setOpen({ dialog: 'notes', volume }),
     },
-    {
-      key: 'protect',
-      label: t(volume.protected ? 'backup.unprotect' : 'backup.protect'),
-      reason,
-      onClick: () => void protect(volume),
-    },
+    { ...protection.entry(volume.node, volume), reason },
     {
       key: 'remove',
       label: t('action.remove'),
       danger: true,
-      reason: volume.protected
-        ? t('backup.isProtected')
-        : isImmutable(volume)
-          ? t('backup.isImmutable', { when: format.dateTime(volume['immutable-until'] ?? 0) })
-          : undefined,
+      reason: protection.removalObstacle(volume),
       onClick: () => setOpen({ dialog: 'remove', volume }),
     },
   ];

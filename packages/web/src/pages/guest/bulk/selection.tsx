@@ -2,7 +2,7 @@
 
 import { Button } from '@patternfly/react-core';
 import { useIsSingleNode } from '../../../api/hooks.ts';
-import { canOnGuest, useCan } from '../../../api/privileges.ts';
+import { canOnGuest, isHeldAnywhere, useCan, usePermissionTable } from '../../../api/privileges.ts';
 import { type Guest, isGuest, labelOf, type Resource } from '../../../api/rows.ts';
 import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import type { Selection } from '../../../components/tables/data-table.tsx';
@@ -45,10 +45,11 @@ const inMenu: readonly BulkAction[] = ['rollback', 'migrate', 'remove'];
 export function useBulkSelection(only?: readonly BulkAction[]): Selection<Resource> {
   const t = useT();
   const can = useCan();
+  const table = usePermissionTable();
   const isSingleNode = useIsSingleNode();
-  const offers = allOffers.filter(
-    ({ action }) => only?.includes(action) ?? !(isSingleNode && action === 'migrate'),
-  );
+  const offers = allOffers
+    .filter(({ action }) => only?.includes(action) ?? !(isSingleNode && action === 'migrate'))
+    .filter(({ privileges }) => isHeldAnywhere(table, privileges));
   const applies = (offer: Offer, guest: Guest) => offer.forTemplates || !guest.template;
   const isPossible = (offer: Offer, guest: Guest) =>
     applies(offer, guest) && offer.privileges.some((privilege) => canOnGuest(can, guest, privilege));

@@ -3,6 +3,7 @@ import { type LxcNet, lxcConfigFields, lxcNetFields } from '@ryokan/api/schema/l
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useEffect, useState } from 'react';
 import { BridgeField, useBridgeOfGuest } from '../../../forms/bridge-field.tsx';
+import { type AddressPlace, useAddressWarning } from '../../../forms/core/address-warning.ts';
 import { Advanced } from '../../../forms/core/advanced.tsx';
 import { schemaProblem } from '../../../forms/core/rules.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
@@ -51,6 +52,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
   const next = serializeNet({ ...net, name: net.name.trim() });
   const changed = !before || next !== serializeNet(before);
   const complete = net.name.trim() !== '' && net.ip !== '' && net.ip6 !== '';
+  const place = { node: target.node, vmid: target.vmid, bridge: net.bridge, tag: net.tag };
   const fields = {
     fields: lxcNetFields,
     words: containerNetFieldTexts,
@@ -87,6 +89,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
         label="IPv4"
         ways={['dhcp', 'static', 'none']}
         placeholder="192.168.1.10/24"
+        place={place}
         address={net.ip}
         gateway={net.gw}
         onChange={(ip, gw) => set({ ip, gw })}
@@ -96,6 +99,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
         label="IPv6"
         ways={['none', 'auto', 'dhcp', 'static']}
         placeholder="2001:db8::10/64"
+        place={place}
         address={net.ip6}
         gateway={net.gw6}
         onChange={(ip6, gw6) => set({ ip6, gw6 })}
@@ -124,12 +128,14 @@ function AddressFields(props: {
   label: string;
   ways: readonly AddressMode[];
   placeholder: string;
+  place: AddressPlace;
   address: string | undefined;
   gateway: string | undefined;
   onChange: (address: string | undefined, gateway: string | undefined) => void;
 }) {
   const t = useT();
   const { id, label, gateway, onChange } = props;
+  const warning = useAddressWarning(props.place, props.address);
   const mode = addressMode(props.address);
   const [addressKey, gatewayKey] = id === 'ip6' ? (['ip6', 'gw6'] as const) : (['ip', 'gw'] as const);
   const labels: Readonly<Record<AddressMode, string>> = {
@@ -156,6 +162,7 @@ function AddressFields(props: {
             check={(text) => schemaProblem(lxcNetFields.properties[addressKey], text)}
             label={t('container.address')}
             placeholder={props.placeholder}
+            warning={warning}
             required
             mono
             value={props.address ?? ''}

@@ -6,8 +6,9 @@
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import { useState } from 'react';
+import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
-import type { Guest } from '../../../api/rows.ts';
+import { type Guest, guestDisplayName, guestState } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -46,7 +47,14 @@ export default function SnapshotDialogs(props: Props) {
 
 type SnapshotProps = Props & { readonly snapshot: Snapshot };
 
-function TakeDialog({ guest, state, list, onClose }: Props) {
+/** Takes a snapshot from the menu of a guest, where its snapshots have not been loaded. */
+export function SnapshotDialog({ guest, onClose }: Pick<Props, 'guest' | 'onClose'>) {
+  const { node, vmid } = guest;
+  const { data: list = [] } = useCall(copyCalls(guest).snapshots, { node, vmid });
+  return <TakeDialog guest={guest} state={guestState(guest)} list={list} onClose={onClose} />;
+}
+
+function TakeDialog({ guest, state, list, onClose }: Omit<Props, 'open'>) {
   const t = useT();
   const format = useFormat();
   const { node, vmid } = guest;
@@ -70,6 +78,7 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
       submit={t('snapshot.takeSubmit')}
       ready={problem === undefined}
       checks={limits}
+      header={<p className="ry-subtle">{guestDisplayName(guest)}</p>}
       preview={
         isRunning &&
         !withRam &&

@@ -163,7 +163,8 @@ export class Testbed {
   private inProcessTasks(): Tasks {
     const find = (upid: string) => this.tasks.find((task) => task.upid === upid);
     return {
-      start: async (method, params, user, undo = []) => {
+      start: async (method, params, taskUser, undo = []) => {
+        const user = typeof taskUser === 'string' ? taskUser : 'root@pam';
         const entry = this.table.get(method.id);
         if (entry?.kind !== 'task') throw new Error(`${method.id} is no task`);
         const upid = `UPID:pve1:00000001:00000001:00000001:${method.task?.type}:${this.tasks.length}:${user}:`;

@@ -2,6 +2,8 @@
 
 import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
+import { useGuestConfig } from '../../../../api/hooks.ts';
+import { useAddressWarning } from '../../../../forms/core/address-warning.ts';
 import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
 import { SshKeysField } from '../../../../forms/ssh-keys-field.tsx';
@@ -136,6 +138,13 @@ function AddressForm(props: CloudInitFormProps) {
   const t = useT();
   const [addresses, setAddresses] = useState(() => readAddresses(props.value));
   const set = (part: Partial<Addresses>) => setAddresses({ ...addresses, ...part });
+  const device = String(useGuestConfig(props.target).data?.[props.row.key.replace('ipconfig', 'net')]);
+  const [bridge, tag] = ['bridge', 'tag'].map((name) => new RegExp(`,${name}=([^,]+)`).exec(device)?.[1]);
+  const place = { ...props.target, bridge, tag };
+  const warnings: Readonly<Record<string, string | undefined>> = {
+    ip: useAddressWarning(place, addresses.ip),
+    ip6: useAddressWarning(place, addresses.ip6),
+  };
   return (
     <ConfigDialog
       {...props}
@@ -166,6 +175,7 @@ function AddressForm(props: CloudInitFormProps) {
                   label={t(label)}
                   mono
                   placeholder={example}
+                  warning={warnings[key]}
                   value={addresses[key]}
                   onChange={(value) => set({ [key]: value })}
                 />

@@ -1,0 +1,58 @@
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { loadTranslator, switchLanguage } from '../../../i18n/index.ts';
+import { allParts } from '../../../i18n/parts.ts';
+import { describeCall } from './audit-text.ts';
+
+beforeAll(async () => {
+  vi.stubGlobal('document', { documentElement: {} });
+  await switchLanguage('en');
+  await loadTranslator('en', allParts);
+});
+afterAll(() => vi.unstubAllGlobals());
+
+test.each([
+  ['POST', '/access/users', '/access/users', { userid: 'ann@pve' }, 'User ann@pve – Add'],
+  [
+    'DELETE',
+    '/access/users/{userid}/token/{tokenid}',
+    '/access/users/ann%40pve/token/ci',
+    {},
+    'User ann@pve › API token ci – Remove',
+  ],
+  ['PUT', '/access/acl', '/access/acl', { path: '/vms/100', delete: true }, 'Permission /vms/100 – Remove'],
+  ['POST', '/cluster/backup', '/cluster/backup', { storage: 'local', id: 'daily' }, 'Backup job daily – Add'],
+  ['POST', '/access/ticket', '/access/ticket', { username: 'ann' }, 'Log in'],
+  [
+    'PUT',
+    '/nodes/{node}/lxc/{vmid}/config',
+    '/nodes/pve1/lxc/100/config',
+    { name: 'web' },
+    'CT 100 › Configuration – Change',
+  ],
+  ['PUT', '/storage/{storage}', '/storage/backup', {}, 'Storage backup – Change'],
+  [
+    'POST',
+    '/cluster/backup/{id}/run',
+    '/cluster/backup/constructor/run',
+    {},
+    'Backup job constructor – Run now',
+  ],
+  ['GET', undefined, '/no/such/%', {}, 'no › such › % – View'],
+])('describes %s %s', (method, route, path, params, text) => {
+  expect(describeCall({ method, path, params, ...(route ? { route } : {}) }).text).toBe(text);
+});
+
+test('describes a task that was refused, and so has no UPID', () => {
+  const call = {
+    method: 'POST',
+    route: '/nodes/{node}/qemu/{vmid}/snapshot',
+    path: '/nodes/pve1/qemu/100/snapshot',
+  };
+  const { text, details } = describeCall({
+    ...call,
+    'task-type': 'qmsnapshot',
+    params: { snapname: 'before' },
+  });
+  expect(text).toMatch(/^VM 100 – /);
+  expect(details).toBe('snapname: before');
+});

@@ -1,0 +1,92 @@
+/** Describes a record of the audit log in words, in the form that the task list uses: `VM 100 – Start`. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { auditList } from '@ryokan/api/methods/access/audit.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
+import { type PlainKey, translate } from '../../../i18n/index.ts';
+import { describeTask } from '../../../util/task-text.ts';
+import { actionWords, fillers, objectWords, properNames } from './audit-words.ts';
+
+type Call = Pick<
+  ResultOf<typeof auditList>[number],
+  'method' | 'path' | 'route' | 'task-type' | 'params' | 'upid'
+>;
+
+export const verbWords = {
+  POST: 'audit.do.add',
+  PUT: 'audit.do.change',
+  DELETE: 'action.remove',
+  GET: 'audit.do.view',
+} as const satisfies Record<string, PlainKey>;
+
+/** The parameters that name a new object, which has no path yet. */
+const nameParams = 'userid groupid roleid poolid id name sid vnet zone subnet iface realm'.split(
+  ' ',
+);
+
+const nameByRoute = { '/access/acl': ['path'], '/storage': ['storage'] };
+
+const wordIn = <T>(words: Readonly<Record<string, T>>, part: string): T | undefined =>
+  Object.hasOwn(words, part) ? words[part] : undefined;
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+/** Splits a path into its fixed parts and the values of its placeholders. The last value may contain slashes. */
+function partsOf({ path, route = path }: Call): { text: string; placeholder?: string }[] {
+  const values = path.split('/').filter(Boolean);
+  const parts = route.split('/').filter(Boolean);
+  return parts.map((part, index) => {
+    if (!part.startsWith('{')) return { text: part };
+    const value = values.slice(index, index === parts.length - 1 ? undefined : index + 1).join('/');
+    return { text: decoded(value), placeholder: part.slice(1, -1) };
+  });
+}
+
+function actionOf({ method, route, params }: Call, last: string): PlainKey {
+  if (route === '/access/acl' && method === 'PUT') return params?.delete ? 'action.remove' : 'audit.do.grant';
+  const named = method === 'POST' || method === 'PUT' ? wordIn(actionWords, last) : undefined;
+  return named ?? wordIn(verbWords, method) ?? 'audit.do.change';
+}
+
+export function describeCall(call: Call): { text: string; details: string } {
+  const { params = {}, upid, 'task-type': taskType } = call;
+  const all = partsOf(call);
+  // A guest is the same guest on any node.
+  const parts = all[3]?.placeholder === 'vmid' ? all.slice(2) : all;
+  if (taskType) {
+    const values = parts.flatMap(({ text, placeholder }) =>
+      placeholder && placeholder !== 'node' ? [[placeholder, text] as const] : [],
+    );
+    const named = { ...params, ...Object.fromEntries(values) };
+    const task = upid === undefined ? undefined : parseUpid(upid);
+    const id = task?.id ?? String(named.vmid ?? values.at(-1)?.[1] ?? '');
+    return { text: describeTask(task?.type ?? taskType, id), details: detailsOf(named, id) };
+  }
+  const last = parts.at(-1);
+  const objects: string[] = [];
+  for (const { text, placeholder } of parts) {
+    const word = text === 'snapshot' && call.path.startsWith('/cluster/jobs') ? 'audit.of.snapshotJob' : wordIn(objectWords, text);
+    if (placeholder) objects.push(`${objects.pop() ?? ''} ${text}`.trim());
+    else if (word) objects.push(translate(word));
+    else if (wordIn(properNames, text) || !(fillers.has(text) || wordIn(actionWords, text)))
+      objects.push(wordIn(properNames, text) ?? text);
+  }
+  const isNamed = objects.length === 0 || (call.method === 'POST' ? [last] : parts).some((part) => part?.placeholder);
+  const keys = wordIn(nameByRoute, call.route ?? '') ?? nameParams;
+  const name = isNamed ? '' : String(keys.map((key) => params[key]).find(Boolean) ?? '');
+  const action = translate(actionOf(call, last?.placeholder ? '' : (last?.text ?? '')));
+  const object = `${objects.join(' › ')} ${name}`.trim();
+  return { text: object ? `${object} – ${action}` : action, details: detailsOf(params, name) };
+}
+
+/** The log has no value for a secret, and only a digest for a confidential one. */
+const detailsOf = (params: Readonly<Record<string, unknown>>, shown: string): string =>
+  Object.entries(params)
+    .filter(([key, value]) => key !== 'digest' && String(value) !== shown)
+    .map(([key, value]) => `${key}: ${/^digest [0-9a-f]{32} /.test(String(value)) ? '***' : String(value)}`)
+    .join(', ');
