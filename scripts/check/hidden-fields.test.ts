@@ -106,7 +106,8 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/node/network/interface-dialog.tsx': [9, fixed],
   'pages/node/system/migrate-all-dialog.tsx': [1, 'has no effect while it is hidden'],
   'pages/node/updates/available.tsx': [1, fixed],
-  'pages/permissions/add-permission.tsx': [1, cleared],
+  'pages/permissions/add-permission.tsx': [3, cleared],
+  'pages/permissions/path-field.tsx': [1, 'the list above it shows the same value'],
   'pages/permissions/role-dialog.tsx': [1, fixed],
   'pages/san/san-wizard.tsx': [1, fixed],
 };

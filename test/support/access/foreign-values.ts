@@ -155,6 +155,7 @@ export const references: Readonly<Record<string, Reference>> = {
   'ha.rebalance:moves': { own: '200:pve9', foreign: ['100:pve9'] },
   'backup.prune:vmid': { own: '200', foreign: ['100'], extraParams: { storage: 'theirs' } },
   'backup.restoreDifferential:vmid': { foreign: ['100'] },
+  'backup.restoreFile:vmid': { foreign: ['100'] },
   'backup.restoreConfig:vmid': { foreign: ['100'] },
   // This method needs privileges on the whole datacenter.
   'backup.missingDisks.restore:vms': notOwned,

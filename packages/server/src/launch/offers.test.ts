@@ -37,8 +37,8 @@ test('lists tiny once for each type, also after its template file was stored', a
   const services = testServices({
     storage: {
       configs: () => [local],
-      list: async (_storage: string, { content }: { content: string }) =>
-        content === 'vztmpl' ? [{ volid }] : [],
+      list: async (_storage: string, filter?: { content?: string | undefined }) =>
+        filter?.content === 'vztmpl' ? [{ volid }] : [],
     },
   });
   const caller = partial<Caller>({ user: 'root@pam', can: () => true });

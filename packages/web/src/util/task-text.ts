@@ -99,6 +99,7 @@ const texts: Readonly<Record<string, Key>> = {
   vzrestore: 'task.vzrestore',
   qmrestoredisk: 'task.qmrestoredisk',
   vzrestoreconfig: 'task.vzrestoreconfig',
+  vzrestorefile: 'task.vzrestorefile',
   vzrestorediff: 'task.vzrestorediff',
   vzcopy: 'task.vzcopy',
   vzunpack: 'task.vzunpack',
@@ -181,7 +182,13 @@ const texts: Readonly<Record<string, Key>> = {
 const tasksOfAnyGuest = new Set(['hastart', 'hastop', 'hamigrate', 'resize', 'vncproxy', 'vzdump']);
 
 /** Tasks whose texts follow the spelling of the guest. */
-const tasksAfterGuest = new Set(['vzboottest', 'qmrestoredisk', 'vzrestoreconfig', 'vzrestorediff']);
+const tasksAfterGuest = new Set([
+  'vzboottest',
+  'qmrestoredisk',
+  'vzrestoreconfig',
+  'vzrestorefile',
+  'vzrestorediff',
+]);
 
 /**
  * Returns a human-readable description of a task, such as `VM 100 – Start`. Use `withName` only for current

@@ -47,6 +47,29 @@ export const backupRestoreConfig = defineMethod({
   cli: { command: 'vzdump restore-config', args: ['volume', 'vmid'] },
 });
 
+export const backupRestoreFile = defineMethod({
+  id: 'backup.restoreFile',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump/restore-file',
+  description:
+    'Puts a file or folder of a backup back into a running container. The files that it replaces are kept in a hidden folder beside them, and newer files stay.',
+  params: Type.Object({
+    ...restoreParams,
+    path: Type.String({
+      pattern: '/.+',
+      maxLength: 4096,
+      confidential: true,
+      description: 'Path in the container, such as /etc/motd.',
+    }),
+  }),
+  returns: Type.String(),
+  permission: { perm: '/vms/{vmid}', privs: ['VM.Backup'] },
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'vzrestorefile', id: 'vmid' },
+  cli: { command: 'vzdump restore-file', args: ['volume', 'vmid', 'path'] },
+});
+
 export const backupRestoreDifferential = defineMethod({
   id: 'backup.restoreDifferential',
   verb: 'POST',

@@ -20,15 +20,18 @@ export interface GuestFile {
 
 type Limits = Pick<GuestRunOptions, 'signal' | 'timeout'>;
 
-/** Unpacks an uncompressed archive into `folder`, which is created if necessary. The files belong to root. */
+/** Unpacks an uncompressed archive into `folder`, which is created if necessary. The files belong to root by default. */
 export async function unpackInGuest(
   services: GuestServices,
   vmid: number,
   folder: string,
   tar: AsyncIterable<Buffer>,
-  limits: Limits = {},
+  { keepsOwners, ...limits }: Limits & { readonly keepsOwners?: boolean } = {},
 ): Promise<void> {
-  const { code, stderr } = await runInGuest(services, vmid, unpackCommand(folder), { ...limits, input: tar });
+  const { code, stderr } = await runInGuest(services, vmid, unpackCommand(folder, undefined, keepsOwners), {
+    ...limits,
+    input: tar,
+  });
   if (code === 0) return;
   throw new RyokanError(
     'failed',

@@ -19,9 +19,9 @@ const noMap = Buffer.alloc(0);
 
 /**
  * Returns the headers that precede a file's data. `ranges` lists the data ranges. A file without holes has a
- * single range.
+ * single range. `forBusybox` repeats the owner and time in the ustar header, because BusyBox ignores their pax records.
  */
-export function tarHeader(entry: FileEntry, ranges: readonly DataRange[]): Buffer {
+export function tarHeader(entry: FileEntry, ranges: readonly DataRange[], forBusybox = false): Buffer {
   const { path, type, time, size, link, uid, gid } = entry;
   const stored = ranges.reduce((sum, { length }) => sum + length, 0);
   const isSparse = type === 'file' && stored < size;
@@ -57,6 +57,7 @@ export function tarHeader(entry: FileEntry, ranges: readonly DataRange[]): Buffe
       name: placeholderName,
       type: kinds[type],
       mode: entry.mode,
+      ...(forBusybox ? { uid, gid, mtime: time.seconds } : {}),
       size: map.length + stored,
       deviceMajor: entry.device.major,
       deviceMinor: entry.device.minor,

@@ -111,6 +111,11 @@ export const backups = {
   'coverage.proven': 'Backed up and tested',
   'coverage.sameDisk': 'Same disk as the guest',
   'coverage.testFailed': 'Boot test failed',
+  'backup.putBack': 'Put back',
+  'backup.putBackTitle': 'Put back into {{name}}',
+  'backup.putBackStopped': 'Start the container first.',
+  'backup.putBackBody':
+    'The present versions are kept in a hidden folder .ryokan-replaced-… in the same place. Files that are not in the backup stay. Stop any program that has these files open first.',
   'backup.filesAbout': 'Folders are downloaded as zip.',
   'backup.unpack': 'Unpack disk',
   'backup.unpackBody':

@@ -312,6 +312,7 @@ export const frame = {
   'task.vzrestore': 'CT {{id}} – Restore',
   'task.qmrestoredisk': 'Restore a disk',
   'task.vzrestorediff': 'Differential restore',
+  'task.vzrestorefile': 'Restore files',
   'task.vzrestoreconfig': 'Restore the configuration',
   'task.vzcopy': 'Copy backups',
   'task.vzunpack': 'Unpack a disk of a backup',

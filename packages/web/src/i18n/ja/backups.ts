@@ -117,6 +117,11 @@ export const backups = {
   'coverage.proven': 'バックアップ・テスト済み',
   'coverage.sameDisk': 'ゲストと同じディスク',
   'coverage.testFailed': '起動テストに失敗',
+  'backup.putBack': '書き戻す',
+  'backup.putBackTitle': '{{name}} への書き戻し',
+  'backup.putBackStopped': '先にコンテナを起動してください。',
+  'backup.putBackBody':
+    '現在のファイルは、同じ場所の隠しフォルダ .ryokan-replaced-… に残ります。バックアップにないファイルはそのままです。これらのファイルを開いているプログラムは、先に停止してください。',
   'backup.filesAbout': 'フォルダは zip でダウンロードされます。',
   'backup.unpack': 'ディスクを展開',
   'backup.unpackBody':

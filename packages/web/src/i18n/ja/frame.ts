@@ -310,6 +310,7 @@ export const frame = {
   'task.vzrestore': 'CT {{id}} – リストア',
   'task.qmrestoredisk': 'ディスクをリストア',
   'task.vzrestorediff': '差分リストア',
+  'task.vzrestorefile': 'ファイルをリストア',
   'task.vzrestoreconfig': '設定をリストア',
   'task.vzcopy': 'バックアップをコピー',
   'task.vzunpack': 'バックアップのディスクを展開',

@@ -2,7 +2,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { backupConfig, backupDefaults, backupRun } from '@ryokan/api/methods/backup/backup.ts';
-import { backupRestoreConfig } from '@ryokan/api/methods/backup/backup-restore.ts';
+import { backupRestoreConfig, backupRestoreFile } from '@ryokan/api/methods/backup/backup-restore.ts';
 import {
   backupBootTest,
   backupCopy,
@@ -13,6 +13,7 @@ import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/check/boot-test.ts';
+import { putBack, requirePutBackPlace } from '../../../backup/container/put-back/put-back.ts';
 import { isEmptySelection, type Selection, vmidsIn } from '../../../backup/core/job-selection.ts';
 import { withoutOrigin } from '../../../backup/core/origin.ts';
 import { guestTypeOf, notBackupError, parseBackupVolume, withBackup } from '../../../backup/core/source.ts';
@@ -122,6 +123,20 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     run: ({ volume, vmid }, task) =>
       withBackup(storage, volume, (source) =>
         withLockedGuest(services, vmid, task, (guest) => restoreConfig(services, guest, source, task)),
+      ),
+  });
+  table.onTask(backupRestoreFile, {
+    async check(params, call) {
+      await requireReadableBackup(services, params.volume, call);
+      requirePutBackPlace(services, params);
+    },
+    plan: ({ path, vmid }) =>
+      void skipInDryRun(`replaces '${path}' in CT ${vmid}, and keeps the present files`),
+    run: (params, task) =>
+      withBackup(storage, params.volume, (backup) =>
+        withLockedGuest(services, params.vmid, task, () =>
+          putBack(services, params.vmid, { backup, place: requirePutBackPlace(services, params) }, task),
+        ),
       ),
   });
   table.onTask(backupCopy, {

@@ -367,6 +367,16 @@ export const backup = {
   'backup.ofContainer': 'これはコンテナのバックアップです。pct restore でリストアしてください。',
   'backup.ofVm': 'これは仮想マシンのバックアップです。qmrestore でリストアしてください。',
   'backup.oneFailed': 'ジョブエラー: {0} をバックアップできませんでした: {1}',
+  'backup.putBackCopied': '{0} をコピーしました',
+  'backup.putBackDone': '{0} をリストアしました',
+  'backup.putBackFailed': '{0} を CT {1} に書き戻せませんでした: {2}',
+  'backup.putBackKept':
+    '置き換える前のファイルは {0} にあります。不要になったら、このフォルダを削除してください',
+  'backup.putBackNotContainer':
+    '書き戻せるのはコンテナのファイルだけです。ファイルをダウンロードしてください。',
+  'backup.putBackPlacing': 'ファイルを元の場所に移動しています',
+  'backup.putBackStopped':
+    'CT {0} は実行中ではありません。先に起動するか、ファイルをダウンロードしてください。',
   'backup.otherGuest':
     '{0} {1} をリストアできません: この ID は別の種類のゲスト、または別のノードのゲストが使用しています。別の ID を選択してください。',
   'backup.otherGuestReplaced':

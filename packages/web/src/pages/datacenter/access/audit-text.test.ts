@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { loadTranslator, switchLanguage } from '../../../i18n/index.ts';
+import { loadTexts, switchLanguage } from '../../../i18n/index.ts';
 import { allParts } from '../../../i18n/parts.ts';
 import { describeCall } from './audit-text.ts';
 
 beforeAll(async () => {
   vi.stubGlobal('document', { documentElement: {} });
   await switchLanguage('en');
-  await loadTranslator('en', allParts);
+  await loadTexts(allParts);
 });
 afterAll(() => vi.unstubAllGlobals());
 

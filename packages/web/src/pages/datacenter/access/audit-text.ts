@@ -19,9 +19,7 @@ export const verbWords = {
 } as const satisfies Record<string, PlainKey>;
 
 /** The parameters that name a new object, which has no path yet. */
-const nameParams = 'userid groupid roleid poolid id name sid vnet zone subnet iface realm'.split(
-  ' ',
-);
+const nameParams = 'userid groupid roleid poolid id name sid vnet zone subnet iface realm'.split(' ');
 
 const nameByRoute = { '/access/acl': ['path'], '/storage': ['storage'] };
 
@@ -70,13 +68,17 @@ export function describeCall(call: Call): { text: string; details: string } {
   const last = parts.at(-1);
   const objects: string[] = [];
   for (const { text, placeholder } of parts) {
-    const word = text === 'snapshot' && call.path.startsWith('/cluster/jobs') ? 'audit.of.snapshotJob' : wordIn(objectWords, text);
+    const word =
+      text === 'snapshot' && call.path.startsWith('/cluster/jobs')
+        ? 'audit.of.snapshotJob'
+        : wordIn(objectWords, text);
     if (placeholder) objects.push(`${objects.pop() ?? ''} ${text}`.trim());
     else if (word) objects.push(translate(word));
     else if (wordIn(properNames, text) || !(fillers.has(text) || wordIn(actionWords, text)))
       objects.push(wordIn(properNames, text) ?? text);
   }
-  const isNamed = objects.length === 0 || (call.method === 'POST' ? [last] : parts).some((part) => part?.placeholder);
+  const isNamed =
+    objects.length === 0 || (call.method === 'POST' ? [last] : parts).some((part) => part?.placeholder);
   const keys = wordIn(nameByRoute, call.route ?? '') ?? nameParams;
   const name = isNamed ? '' : String(keys.map((key) => params[key]).find(Boolean) ?? '');
   const action = translate(actionOf(call, last?.placeholder ? '' : (last?.text ?? '')));

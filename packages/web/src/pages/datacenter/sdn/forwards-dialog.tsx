@@ -1,7 +1,7 @@
 import { type Guest, guestDisplayName } from '../../../api/rows.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
-import { useGuestAddresses } from '../../guest/summary.tsx';
+import { useGuestAddresses } from '../../guest/guest-addresses.ts';
 import GuestForwards from '../../node/network/port-forwards.tsx';
 import { refreshSdn } from './refresh.ts';
 

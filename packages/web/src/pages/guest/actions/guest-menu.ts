@@ -1,5 +1,5 @@
 /** Builds the action menu of a guest, which is shared by the tables, the resource tree and the guest page. */
-import { hasAreaPrivilege } from '../../../api/session.ts';
+
 import {
   type ActionState,
   type GuestAction,
@@ -9,6 +9,7 @@ import {
 import type { PowerAction } from '../../../api/guest-kinds.ts';
 import { type Can, canOnGuest } from '../../../api/privileges.ts';
 import { type Guest, guestState } from '../../../api/rows.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import type { PlainKey, Translate } from '../../../i18n/index.ts';
 import { actionStates } from './action-states.ts';
@@ -101,7 +102,8 @@ export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntr
     onClick: () => setGuestDialog({ guest, action }),
   });
   const unlessTemplate = (entries: MenuEntry[]) => (state.template ? [] : entries);
-  const ifStorage = (entries: MenuEntry[]) => (hasAreaPrivilege('storage', 'Datastore.AllocateSpace') ? entries : []);
+  const ifStorage = (entries: MenuEntry[]) =>
+    hasAreaPrivilege('storage', 'Datastore.AllocateSpace') ? entries : [];
   const editTags = () => setGuestDialog({ guests: [guest], action: 'tags' });
   return [
     ...unlessTemplate(

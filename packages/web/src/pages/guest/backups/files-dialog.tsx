@@ -1,14 +1,21 @@
 import { Breadcrumb, BreadcrumbItem, Button } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
+import { backupRestoreFile } from '@ryokan/api/methods/backup/backup-restore.ts';
 import { backupUnpackDisk } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
+import { useFormerGuests } from '../../../api/former-guests.ts';
+import { useGuest } from '../../../api/hooks.ts';
+import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
+import { guestDisplayName } from '../../../api/rows.ts';
 import { run, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { Volume } from '../../../api/volumes.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -23,12 +30,24 @@ import { storageOf } from './restore-target.ts';
 
 type Entry = ResultOf<typeof fileRestoreList>[number];
 
-/** Dialog for browsing a backup and downloading individual files and directories. */
+/** Dialog for browsing a backup and downloading individual files and directories, or putting them back. */
 export default function FilesDialog(props: { node: string; volume: Volume; onClose: () => void }) {
   const t = useT();
   const format = useFormat();
   const { node, volume, onClose } = props;
   const [path, setPath] = useState<readonly Entry[]>([]);
+  const [putBack, setPutBack] = useState<string>();
+  const can = useCan();
+  const { guest } = useGuest(volume.vmid ?? 0);
+  const isFormer = useFormerGuests([volume], node)(volume) !== undefined;
+  const container =
+    guest?.type === 'lxc' &&
+    !guest.template &&
+    !isFormer &&
+    /vzdump-lxc-|backup\/ct\//.test(volume.volid) &&
+    canOnGuest(can, guest, 'VM.Backup')
+      ? guest
+      : undefined;
   const volumeParams = { node, storage: storageOf(volume.volid), volume: volume.volid };
   const { data, error, refetch } = useCall(fileRestoreList, {
     ...volumeParams,
@@ -72,12 +91,24 @@ export default function FilesDialog(props: { node: string; volume: Volume; onClo
     {
       key: 'save',
       title: '',
-      width: 'min(8rem, 28vw)',
+      width: container ? 'min(13rem, 46vw)' : 'min(8rem, 28vw)',
       render: (entry) =>
         entry.type === 'v' ? null : (
-          <a href={link(entry)} download>
-            {t('word.download')}
-          </a>
+          <span className="ry-inline-list">
+            {' '}
+            <a href={link(entry)} download>
+              {t('word.download')}
+            </a>
+            {container ? (
+              <Button
+                variant="link"
+                isInline
+                onClick={() => setPutBack([...path, entry].map(({ text }) => `/${text}`).join(''))}
+              >
+                {t('backup.putBack')}
+              </Button>
+            ) : null}
+          </span>
         ),
     },
   ];
@@ -118,6 +149,25 @@ export default function FilesDialog(props: { node: string; volume: Volume; onClo
       ) : (
         <Loading />
       )}
+      {container && putBack ? (
+        <ConfirmDialog
+          title={t('backup.putBackTitle', { name: guestDisplayName(container) })}
+          confirm={t('backup.putBack')}
+          checks={
+            container.status === 'running' ? [] : [{ state: 'error', text: t('backup.putBackStopped') }]
+          }
+          request={requestOf(backupRestoreFile, {
+            node: container.node,
+            vmid: container.vmid,
+            volume: volume.volid,
+            path: putBack,
+          })}
+          onClose={() => setPutBack(undefined)}
+        >
+          <p className="ry-id">{putBack}</p>
+          <p>{t('backup.putBackBody')}</p>
+        </ConfirmDialog>
+      ) : null}
     </Dialog>
   );
 }
