@@ -6,7 +6,10 @@ case $(tar --version 2>&1) in *GNU*) keep='--keep-directory-symlink --no-overwri
 if [ "$3" = p ] && [ -n "$keep" ]; then keep="$keep --acls --xattrs --xattrs-include=*"; fi
 mkdir -p -m "$2" -- "$1" && cd -- "$1" && exec tar -x"$3"f - $keep`;
 
-/** The command reads the archive from its input, and gives the files to root unless `keepsOwners` is set. `mode` applies if `folder` is new. */
+/**
+ * The command reads the archive from its input, and gives the files to root unless `keepsOwners` is set. `mode` applies
+ * if `folder` is new.
+ */
 export const unpackCommand = (folder: string, mode = 0o755, keepsOwners = false): string[] => [
   ...['/bin/sh', '-c', script, 'sh'],
   ...[folder, mode.toString(8), keepsOwners ? 'p' : 'o'],

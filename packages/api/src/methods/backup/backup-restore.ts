@@ -4,6 +4,7 @@
  */
 import { defineMethod } from '../../method.ts';
 import { Node, StorageId, Type, Vmid } from '../../schema/types.ts';
+import { execPrivileges } from '../guests/guest-exec.ts';
 
 const restoreParams = {
   node: Node(),
@@ -47,6 +48,9 @@ export const backupRestoreConfig = defineMethod({
   cli: { command: 'vzdump restore-config', args: ['volume', 'vmid'] },
 });
 
+/** Writing a file as root, from any backup that the caller can read, is as powerful as running a command. */
+export const putBackPrivileges = ['VM.Backup', ...execPrivileges.lxc] as const;
+
 export const backupRestoreFile = defineMethod({
   id: 'backup.restoreFile',
   verb: 'POST',
@@ -63,7 +67,7 @@ export const backupRestoreFile = defineMethod({
     }),
   }),
   returns: Type.String(),
-  permission: { perm: '/vms/{vmid}', privs: ['VM.Backup'] },
+  permission: { perm: '/vms/{vmid}', privs: putBackPrivileges },
   proxyTo: 'node',
   extension: true,
   task: { type: 'vzrestorefile', id: 'vmid' },

@@ -7,15 +7,7 @@ import { confirmText, runAction } from './guest-run.ts';
 
 /** Actions that have their own form. */
 export type FormAction =
-  | 'clone'
-  | 'migrate'
-  | 'template'
-  | 'saveImage'
-  | 'hibernate'
-  | 'rename'
-  | 'snapshot'
-  | 'backup'
-  | 'remove';
+  'clone' | 'migrate' | 'template' | 'saveImage' | 'hibernate' | 'rename' | 'snapshot' | 'backup' | 'remove';
 
 export type BulkAction =
   PowerAction | 'snapshot' | 'backup' | 'tags' | 'pool' | 'rollback' | 'migrate' | 'remove';

@@ -1,7 +1,7 @@
 import { Breadcrumb, BreadcrumbItem, Button } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { backupRestoreFile } from '@ryokan/api/methods/backup/backup-restore.ts';
+import { backupRestoreFile, putBackPrivileges } from '@ryokan/api/methods/backup/backup-restore.ts';
 import { backupUnpackDisk } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { textIn } from '@ryokan/api/text.ts';
@@ -45,7 +45,7 @@ export default function FilesDialog(props: { node: string; volume: Volume; onClo
     !guest.template &&
     !isFormer &&
     /vzdump-lxc-|backup\/ct\//.test(volume.volid) &&
-    canOnGuest(can, guest, 'VM.Backup')
+    putBackPrivileges.every((privilege) => canOnGuest(can, guest, privilege))
       ? guest
       : undefined;
   const volumeParams = { node, storage: storageOf(volume.volid), volume: volume.volid };
@@ -95,7 +95,6 @@ export default function FilesDialog(props: { node: string; volume: Volume; onClo
       render: (entry) =>
         entry.type === 'v' ? null : (
           <span className="ry-inline-list">
-            {' '}
             <a href={link(entry)} download>
               {t('word.download')}
             </a>
