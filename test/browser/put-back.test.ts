@@ -19,7 +19,7 @@ beforeAll(async () => {
   await lab.create(vmid, { start: 1 });
   await inside(`mkdir -p /site/sub /site/gone; cd /site; echo good >page; echo deep >'sub/a b'; echo lost >gone/.file
     ln -s page link; chown 33:34 page; chmod 640 page; echo end | dd of=sparse bs=1024 seek=3000; cp sparse /tmp/sparse`);
-  await lab.admin.run('POST', `${lab.node.path}/vzdump`, { vmid, storage: 'local' }, 120);
+  await lab.admin.run('POST', `${lab.node.path}/vzdump`, { vmid, storage: 'local', mode: 'stop' }, 120);
   const backups = await lab.admin.get<{ volid: string }[]>(`${lab.node.path}/storage/local/content`, {
     content: 'backup',
   });
