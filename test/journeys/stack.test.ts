@@ -121,6 +121,9 @@ describe('a stack', { timeout }, () => {
     const [backup] = (await readdir(join(nas, 'dump'))).filter((name) => /\.tar(?:\.zst)?$/.test(name));
     await second.ryokan(`pct restore 100 nas:backup/${backup}`);
     await second.ryokan('start wiki');
-    await expect.poll(() => second.notes(), { timeout: 300_000, interval: 2000 }).toBe('first\nsecond\n');
+    const verdict = () => second.ryokan('list --output-format json');
+    await expect.poll(verdict, { timeout: 300_000, interval: 3000 }).toMatch(/"service": ?"healthy"/);
+    await second.ryokan('apply wiki --forward');
+    await expect.poll(() => second.notes(), { timeout: 30_000, interval: 1000 }).toBe('first\nsecond\n');
   });
 });

@@ -5,13 +5,17 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { type GuestType, guestOwner, guestProperties } from '../core/guest-store.ts';
 import { guestDrivers } from '../drivers.ts';
+import { stackCheck } from '../stack/check.ts';
 import type { DefaultCheck, ServiceCheck } from './types.ts';
 
 /** The first result applies to a guest without the option `check`. */
 const defaultChecks: readonly ((
   properties: ConfigProperties,
   type: GuestType,
-) => DefaultCheck | undefined)[] = [(properties, type) => guestDrivers[type].imageCheck?.(properties)];
+) => DefaultCheck | undefined)[] = [
+  stackCheck,
+  (properties, type) => guestDrivers[type].imageCheck?.(properties),
+];
 
 export const isWindows = ({ ostype = '' }: ConfigProperties): boolean => ostype.startsWith('w');
 

@@ -58,15 +58,21 @@ const stateScript = `[ ! -f ${startRecordFile} ] || read -r record <${startRecor
 exec curl -fsS --unix-socket /run/docker.sock "$1"`;
 const listUrl = `http://docker/containers/json?all=1&filters=${encodeURIComponent(JSON.stringify({ label: projectLabels }))}`;
 
+export class DockerNotResponding extends RyokanError {
+  constructor(vmid: number) {
+    super(
+      'state',
+      msg`[stack.noDocker] Docker does not respond in guest ${vmid}. If the guest has finished booting, check 'ryokan exec ${vmid} -- journalctl -u docker'`,
+    );
+  }
+}
+
 /** `lasting` replaces the list of the last start. Throws 'state' if the guest or Docker is not running. */
 export async function readStackState(stack: Stack, lasting?: readonly string[]): Promise<StackState> {
   const { code, stdout } = await tryScript(stack, stateScript, [listUrl], { maxOutputBytes: 8 * 1024 ** 2 });
   const state = code === 0 ? parseStackState(stdout, lasting) : undefined;
   if (state) return state;
-  throw new RyokanError(
-    'state',
-    msg`[stack.noDocker] Docker does not respond in guest ${stack.vmid}. If the guest has finished booting, check 'ryokan exec ${stack.vmid} -- journalctl -u docker'`,
-  );
+  throw new DockerNotResponding(stack.vmid);
 }
 
 export function parseStackState(output: string, lasting?: readonly string[]): StackState | undefined {

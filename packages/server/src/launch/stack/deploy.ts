@@ -53,6 +53,13 @@ interface Deployment extends Checked {
 /** A first start has no previous state to lose, so it does not need to be watched for as long. */
 const settleSeconds = { first: 2, change: 10 };
 
+/** Such a request leaves the services alone. A clone, or a restore in another cluster, has no forwards. */
+export const onlyForwards = (request: DeployRequest): boolean =>
+  request.forward === true &&
+  !(['compose', 'compose-env', 'compose-files', 'upload', 'pull'] as const).some(
+    (name) => request[name] !== undefined,
+  );
+
 /** The checks before the start. Throws a ParameterError if the project cannot be started. */
 export async function checkProject(
   stack: Stack,
@@ -100,6 +107,7 @@ export function deploy(
     try {
       const checked = await checkProject(stack, client.caller, staged, state?.record, request.forward);
       for (const warning of checked.warnings) task.warn(warning);
+      if (onlyForwards(request)) return await checked.ports.apply(task);
       const deployment = { ...checked, stack, client, request, staged, task };
       if (state) await change(deployment, state.record !== undefined && stackProblem(state) === undefined);
       else await startFirst(deployment);

@@ -9,7 +9,7 @@ import {
 } from '@ryokan/api/methods/guests/stacks.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
-import { deploy } from '../../../launch/stack/deploy.ts';
+import { deploy, onlyForwards } from '../../../launch/stack/deploy.ts';
 import {
   listServices,
   previewChange,
@@ -45,7 +45,9 @@ export function stackHandlers(table: HandlerTable, services: Services): void {
     run: ({ vmid, service }, task) => restartService(requireStack(services, vmid, task.signal), service),
   });
   table.onTask(stackApply, {
-    async check({ vmid, snapshot = true }, call) {
+    async check(params, call) {
+      const { vmid } = params;
+      const snapshot = params.snapshot !== false && !onlyForwards(params);
       if (snapshot) call.authorize(`/vms/${vmid}`, ['VM.Snapshot']);
       const stack = openAsRoot(vmid, call);
       if (snapshot) await planSnapshot(stack);
