@@ -30,7 +30,7 @@
 enum { SETUP_FAILED = 125, NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
 enum { LEASE_POLL_MS = 5, LEASE_TIMEOUT_MS = 10000 };
 
-static _Noreturn void fail(int code, const char *action, const char *object) {
+[[noreturn]] static void fail(int code, const char *action, const char *object) {
   fprintf(stderr, "ryokan-init: cannot %s '%s': %s\n", action, object, strerror(errno));
   exit(code);
 }
@@ -100,7 +100,7 @@ static void set_host_address(const char *lease_path) {
   if (size < 0 || size == sizeof hosts)
     return;
   char *section = strstr(hosts, begin);
-  char *line = section ? strstr(section, placeholder) : NULL;
+  char *line = section ? strstr(section, placeholder) : nullptr;
   if (!line || !strstr(line, end) || lseek(file, line - hosts, SEEK_SET) < 0)
     return;
   /* The padding keeps the file from getting shorter. */
@@ -127,13 +127,13 @@ static void set_default_console_size(void) {
     ioctl(STDOUT_FILENO, TIOCSWINSZ, &(struct winsize){.ws_row = 24, .ws_col = 80});
 }
 
-static _Noreturn void run(char **command) {
+[[noreturn]] static void run(char **command) {
   execvp(command[0], command);
   fail(errno == ENOENT ? NOT_FOUND : NOT_EXECUTABLE, "run", command[0]);
 }
 
 /* Keeps the variables that LXC has set, such as container_ttys. */
-static _Noreturn void run_init(char *settings, size_t size, char **command) {
+[[noreturn]] static void run_init(char *settings, size_t size, char **command) {
   for (char *entry = settings; entry < settings + size; entry += strlen(entry) + 1)
     if (*entry == 'e' && putenv(entry + 1) != 0)
       fail(SETUP_FAILED, "set the variables of", command[0]);
@@ -164,7 +164,7 @@ int main(int count, char **arguments) {
     case 'e': variables[variable_count++] = value; break;
     case 'u': user = value; break;
     case 'g': group = value; break;
-    case 's': groups[group_count++] = strtoul(value, NULL, 10); break;
+    case 's': groups[group_count++] = strtoul(value, nullptr, 10); break;
     case 'c': directory = value; break;
     case 'd': make_directories(value); break;
     case 'k': set_sysctl(value); break;
@@ -177,13 +177,13 @@ int main(int count, char **arguments) {
     errno = EINVAL;
     fail(SETUP_FAILED, "find a command in", arguments[1]);
   }
-  uid_t uid = strtoul(user, NULL, 10);
+  uid_t uid = strtoul(user, nullptr, 10);
   if (chdir(directory) < 0)
     fail(SETUP_FAILED, "enter the working directory", directory);
   /* Images link their log files to /dev/stdout, which the program then opens as its own user. */
   if (uid != 0 && fchown(STDOUT_FILENO, uid, -1) < 0)
     fail(SETUP_FAILED, "give the console to the user", user);
-  if (setgroups(group_count, groups) < 0 || setgid(strtoul(group, NULL, 10)) < 0)
+  if (setgroups(group_count, groups) < 0 || setgid(strtoul(group, nullptr, 10)) < 0)
     fail(SETUP_FAILED, "switch to the groups of user", user);
   if (setuid(uid) < 0)
     fail(SETUP_FAILED, "switch to the user", user);

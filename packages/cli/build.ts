@@ -17,7 +17,7 @@ export interface CliBuild {
 }
 
 /**
- * The first statement of every program. Node.js 20 abandons the connection attempt to each address of a name but the
+ * The first statement of every program. Node.js abandons the connection attempt to each address of a name but the
  * last after 250 ms, so a server on another continent is unreachable if its last address is IPv6 and the host has no
  * IPv6 route. Two seconds cover a satellite link and one lost packet.
  */

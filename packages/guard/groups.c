@@ -201,7 +201,7 @@ static bool is_group_frozen(int folder) {
 /* Returns for how many threads of a cgroup v1 `act` has returned true, or -1 if they cannot be listed. */
 static int count_threads(int folder, bool (*act)(int thread)) {
   int fd = openat(folder, "tasks", O_RDONLY | O_CLOEXEC);
-  FILE *threads = fd < 0 ? NULL : fdopen(fd, "r");
+  FILE *threads = fd < 0 ? nullptr : fdopen(fd, "r");
   if (!threads)
     return -1;
   int count = 0;

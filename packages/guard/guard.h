@@ -2,7 +2,6 @@
 #ifndef RYOKAN_GUARD_H
 #define RYOKAN_GUARD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -57,7 +56,7 @@ struct watchdog {
   bool caused_boot;
   char identity[33];
 };
-/* Arms the watchdog with the given timeout in seconds. Returns NULL on success, or an error message. */
+/* Arms the watchdog with the given timeout in seconds. Returns nullptr on success, or an error message. */
 const char *open_watchdog(struct watchdog *watchdog, const char *path, int timeout);
 void feed_watchdog(struct watchdog *watchdog);
 /* Disarms the watchdog, so that the machine keeps running without being reset. */

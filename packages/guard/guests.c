@@ -9,7 +9,7 @@ struct guest *find_guest(unsigned vmid) {
   for (size_t at = 0; at < guest_count; at++)
     if (guests[at].vmid == vmid)
       return &guests[at];
-  return NULL;
+  return nullptr;
 }
 
 struct guest *add_guest(unsigned vmid) {
@@ -22,7 +22,7 @@ struct guest *add_guest(unsigned vmid) {
 
 /* Calls `visit` for each VMID in a list such as ` 100 101!`. */
 void for_each_vmid(char *list, void (*visit)(unsigned vmid, const char *suffix)) {
-  for (char *word = strtok(list, " "); word; word = strtok(NULL, " ")) {
+  for (char *word = strtok(list, " "); word; word = strtok(nullptr, " ")) {
     char *end;
     unsigned long vmid = strtoul(word, &end, 10);
     if (end != word && vmid > 0 && vmid <= 999999999)

@@ -85,7 +85,7 @@ void start_heartbeat(void) {
 }
 
 void watch_heartbeat(void) {
-  if (heartbeat > 0 && waitpid(heartbeat, NULL, WNOHANG) == heartbeat) {
+  if (heartbeat > 0 && waitpid(heartbeat, nullptr, WNOHANG) == heartbeat) {
     apply_unread_limits();
     close(to_heartbeat);
     close(from_heartbeat.fd);

@@ -62,7 +62,7 @@ static pid_t start_nft(const char *argument, int input) {
   int discard = open("/dev/null", O_WRONLY | O_CLOEXEC);
   dup2(discard, 1);
   dup2(discard, 2);
-  execlp("nft", "nft", argument, (char *)NULL);
+  execlp("nft", "nft", argument, (char *)nullptr);
   _exit(127);
 }
 
@@ -91,7 +91,7 @@ static void keep_owned_table(bool wanted) {
     close(input);
     input = -1;
   }
-  if (owner > 0 && waitpid(owner, NULL, WNOHANG) == owner)
+  if (owner > 0 && waitpid(owner, nullptr, WNOHANG) == owner)
     owner = 0;
 }
 

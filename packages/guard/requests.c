@@ -43,7 +43,7 @@ static void report(struct stream *client) {
 }
 
 static void admit(struct stream *client, const char *word) {
-  unsigned long vmid = strtoul(word, NULL, 10);
+  unsigned long vmid = strtoul(word, nullptr, 10);
   if (phase != ALIVE || is_ending || now() >= expires_at)
     answer(client, "this node has no contact with the majority of the cluster\n");
   else if (resignation != NOT_RESIGNED)
@@ -119,7 +119,7 @@ void handle_request(struct stream *client, char *line) {
 }
 
 void accept_client(int listener) {
-  int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
   for (size_t at = 0; fd >= 0 && at < MAX_CLIENTS; at++)
     if (clients[at].fd < 0) {
       clients[at].fd = fd;

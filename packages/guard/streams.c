@@ -15,11 +15,11 @@ bool receive(struct stream *stream) {
   return length > 0 && stream->length < sizeof stream->text - 1;
 }
 
-/* Moves the next complete line from the buffer to `line`. Returns NULL if there is no complete line. */
+/* Moves the next complete line from the buffer to `line`. Returns nullptr if there is no complete line. */
 char *next_line(struct stream *stream, char *line) {
   char *end = memchr(stream->text, '\n', stream->length);
   if (!end)
-    return NULL;
+    return nullptr;
   size_t length = (size_t)(end - stream->text);
   memcpy(line, stream->text, length);
   line[length] = '\0';

@@ -32,7 +32,7 @@ static const char *open_emulated(struct watchdog *watchdog, const char *path, in
   watchdog->emulated = true;
   watchdog->timeout = timeout;
   strcpy(watchdog->identity, "lab");
-  return NULL;
+  return nullptr;
 }
 
 static const char *open_device(struct watchdog *watchdog, const char *path, int timeout) {
@@ -44,7 +44,7 @@ static const char *open_device(struct watchdog *watchdog, const char *path, int 
   int confirmed = timeout;
   int boot = 0;
   ioctl(fd, WDIOC_GETSUPPORT, &info);
-  const char *problem = NULL;
+  const char *problem = nullptr;
   if (ioctl(fd, WDIOC_SETTIMEOUT, &confirmed) != 0 || ioctl(fd, WDIOC_GETTIMEOUT, &confirmed) != 0)
     problem = "its timeout cannot be set";
   else if (confirmed > timeout)
@@ -60,7 +60,7 @@ static const char *open_device(struct watchdog *watchdog, const char *path, int 
   watchdog->emulated = false;
   watchdog->timeout = confirmed;
   snprintf(watchdog->identity, sizeof watchdog->identity, "%.32s", (const char *)info.identity);
-  return NULL;
+  return nullptr;
 }
 
 const char *open_watchdog(struct watchdog *watchdog, const char *path, int timeout) {
@@ -70,7 +70,7 @@ const char *open_watchdog(struct watchdog *watchdog, const char *path, int timeo
   const char *problem = S_ISSOCK(status.st_mode)   ? open_emulated(watchdog, path, timeout)
                         : S_ISCHR(status.st_mode) ? open_device(watchdog, path, timeout)
                                                   : "it is no device";
-  watchdog->open = problem == NULL;
+  watchdog->open = problem == nullptr;
   return problem;
 }
 

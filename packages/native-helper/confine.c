@@ -62,9 +62,9 @@ static void hide_abstract_sockets(void) {
   close(ruleset);
 }
 
-static _Noreturn void run_program(uid_t uid, gid_t gid, gid_t vm_group, char **words) {
+[[noreturn]] static void run_program(uid_t uid, gid_t gid, gid_t vm_group, char **words) {
   setsid();
-  if (unshare(CLONE_NEWNS | CLONE_NEWIPC) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0)
+  if (unshare(CLONE_NEWNS | CLONE_NEWIPC) != 0 || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0)
     fail("creating the namespaces");
   struct entry *entries = open_entries(&words, uid);
   mode_t mask = umask(022);
@@ -83,14 +83,14 @@ static _Noreturn void run_program(uid_t uid, gid_t gid, gid_t vm_group, char **w
  * The program is not PID 1 itself, because the kernel would discard the signals that it does not handle. This process
  * keeps only `report` open, so the caller sees the exit. Its own exit kills whatever the program has left behind.
  */
-static _Noreturn void run_init(pid_t program, int report, char **words) {
+[[noreturn]] static void run_init(pid_t program, int report, char **words) {
   close_range(0, report - 1, 0);
   close_range(report + 1, ~0U, 0);
   /* Whoever searches the process list for the program must not find this process. */
   for (; *words; words++)
     memset(*words, 0, strlen(*words));
   prctl(PR_SET_NAME, "ryokan-vm-init");
-  while (wait(NULL) != program) {
+  while (wait(nullptr) != program) {
   }
   _exit(0);
 }

@@ -28,7 +28,7 @@
 
 struct entry {
   const char *kind, *path, *detail;
-  /* The path on the node without symlinks, and a detached mount of it. NULL if there is nothing to bind. */
+  /* The path on the node without symlinks, and a detached mount of it. nullptr if there is nothing to bind. */
   char *real_path;
   int tree;
   struct stat status;
@@ -37,7 +37,7 @@ struct entry {
 static bool is(const char *word, const char *other) { return strcmp(word, other) == 0; }
 
 static bool clone_mount(struct entry *entry, const char *source) {
-  entry->real_path = realpath(source, NULL);
+  entry->real_path = realpath(source, nullptr);
   if (!entry->real_path)
     return false;
   unsigned flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | (is(entry->detail, "recursive") ? AT_RECURSIVE : 0);
@@ -60,7 +60,7 @@ static void open_source(struct entry *entry, uid_t uid) {
   if (!is_open && errno != ENOENT && errno != ENOTDIR)
     fail("Could not open '%s'", source);
   if (!is_open) {
-    entry->real_path = NULL;
+    entry->real_path = nullptr;
     return;
   }
   struct mount_attr attributes = {
@@ -173,7 +173,7 @@ static void hide(const char *path) {
   struct stat root, status;
   if (stat("/", &root) != 0 || stat(path, &status) != 0 || status.st_dev == root.st_dev)
     return;
-  if (!mkdtemp(empty) || chmod(empty, 0755) != 0 || mount(empty, path, NULL, MS_BIND, NULL) != 0)
+  if (!mkdtemp(empty) || chmod(empty, 0755) != 0 || mount(empty, path, nullptr, MS_BIND, nullptr) != 0)
     fail("hiding %s", path);
 }
 

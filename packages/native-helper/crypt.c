@@ -8,7 +8,7 @@
  * a valid hash, if crypt(3) rejects them.
  */
 int print_crypt_hash(void) {
-  char *password = NULL, *setting = NULL;
+  char *password = nullptr, *setting = nullptr;
   size_t password_capacity = 0, setting_capacity = 0;
   if (getdelim(&password, &password_capacity, '\0', stdin) < 0 || getdelim(&setting, &setting_capacity, '\0', stdin) < 0)
     fail("cannot read the password and the setting");

@@ -16,13 +16,13 @@
 
 #define DIGITS "0123456789"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-#define IP(...) run((char *[]){"ip", "-4", __VA_ARGS__, NULL})
+#define IP(...) run((char *[]){"ip", "-4", __VA_ARGS__, nullptr})
 
 /* Ignores the exit status, so that the rest of a lease is applied even if one step fails. */
 static void run(char **command) {
   pid_t child;
-  if (posix_spawnp(&child, command[0], NULL, NULL, command, environ) == 0)
-    waitpid(child, NULL, 0);
+  if (posix_spawnp(&child, command[0], nullptr, nullptr, command, environ) == 0)
+    waitpid(child, nullptr, 0);
 }
 
 /* Returns a copy of an environment variable, or an empty string if it is not set. */
@@ -38,7 +38,7 @@ static bool consists_of(const char *text, const char *characters) {
   return *text != '\0' && text[strspn(text, characters)] == '\0';
 }
 
-/* Returns the content of resolv.conf, or NULL if the lease has no DNS server. The DHCP server is untrusted. */
+/* Returns the content of resolv.conf, or nullptr if the lease has no DNS server. The DHCP server is untrusted. */
 static char *resolver_config(void) {
   char *text;
   size_t length;
@@ -49,13 +49,13 @@ static char *resolver_config(void) {
   if (consists_of(search, LETTERS DIGITS "_.- "))
     fprintf(stream, "search %s\n", search);
   bool has_server = false;
-  for (char *server = strtok(variable("dns"), " "); server; server = strtok(NULL, " ")) {
+  for (char *server = strtok(variable("dns"), " "); server; server = strtok(nullptr, " ")) {
     if (!consists_of(server, DIGITS "."))
       continue;
     fprintf(stream, "nameserver %s\n", server);
     has_server = true;
   }
-  return fclose(stream) == 0 && has_server ? text : NULL;
+  return fclose(stream) == 0 && has_server ? text : nullptr;
 }
 
 /* Writes the file as the container's root user and inside its mount namespace, so that a symlink cannot reach a host file. */

@@ -59,7 +59,7 @@ int exchange_frames(const char *source_mac) {
   setsockopt(sock, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_bytes, sizeof buffer_bytes);
   setsockopt(sock, SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof buffer_bytes);
   /* poll(2) does not see buffered lines. */
-  setvbuf(stdin, NULL, _IONBF, 0);
+  setvbuf(stdin, nullptr, _IONBF, 0);
   alarm(lifetime_seconds);
   struct pollfd inputs[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = sock, .events = POLLIN}};
   while (poll(inputs, 2, -1) > 0) {
@@ -71,7 +71,7 @@ int exchange_frames(const char *source_mac) {
       if (line[0] == '\n')
         putchar('\n');
       else
-        send_frame(sock, strtoull(source_mac, NULL, 16), line);
+        send_frame(sock, strtoull(source_mac, nullptr, 16), line);
     }
     fflush(stdout);
   }

@@ -1,10 +1,9 @@
 #define _GNU_SOURCE
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* main.c */
 /* Prints the message and the description of errno to stderr, and exits with errno as the status. */
-_Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* namespaces.c */
 int open_namespace(const char *pid, const char *kind);

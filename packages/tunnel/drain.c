@@ -30,7 +30,7 @@ void drain_on_exit(int listener) { sockets[socket_count++] = (struct pollfd){lis
 
 int accept_local(int listener) {
   pthread_mutex_lock(&lock);
-  int connection = accept(listener, NULL, NULL);
+  int connection = accept(listener, nullptr, nullptr);
   if (connection >= 0 && socket_count > 0)
     add_connection(connection);
   pthread_mutex_unlock(&lock);
@@ -61,7 +61,7 @@ static void drain(void) {
       }
     if (sockets[0].revents == 0)
       continue;
-    int connection = accept(sockets[0].fd, NULL, NULL);
+    int connection = accept(sockets[0].fd, nullptr, nullptr);
     if (connection < 0)
       return;
     if (!has_main_connection)

@@ -49,7 +49,7 @@ static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
 void report(const char *step) {
   int error = errno;
   const char *reason = ERR_reason_error_string(ERR_peek_error());
-  fprintf(stderr, "%s: %s\n", step, reason != NULL ? reason : strerror(error));
+  fprintf(stderr, "%s: %s\n", step, reason != nullptr ? reason : strerror(error));
 }
 
 static void print_event(const char *event) {
@@ -92,14 +92,14 @@ static void *serve(void *argument) {
   if (is_server)
     tune_network(accepted);
   int network = is_server ? accepted : connect_to(true);
-  SSL *session = network < 0 ? NULL : tls_open(network, is_server, key, cipher_suites);
-  if (session == NULL && network >= 0)
+  SSL *session = network < 0 ? nullptr : tls_open(network, is_server, key, cipher_suites);
+  if (session == nullptr && network >= 0)
     report("TLS handshake");
-  if (session == NULL && !is_server)
+  if (session == nullptr && !is_server)
     end_tunnel(1);
   /* The server's local socket never sees a peer that lacks the key. */
-  int local = !is_server ? accepted : session == NULL ? -1 : connect_to(false);
-  if (session != NULL && local >= 0) {
+  int local = !is_server ? accepted : session == nullptr ? -1 : connect_to(false);
+  if (session != nullptr && local >= 0) {
     set_option(local, SOL_SOCKET, SO_SNDBUF, socket_queue_bytes);
     if (!relay(session, network, local)) {
       if (is_for_memory)
@@ -112,7 +112,7 @@ static void *serve(void *argument) {
   /* drain.c still has the descriptor. */
   if (!is_for_memory)
     close(local);
-  return NULL;
+  return nullptr;
 }
 
 static int start_listening(void) {
@@ -130,7 +130,7 @@ static void accept_until_stdin_closes(int listener) {
       continue;
     int accepted = accept_local(listener);
     pthread_t thread;
-    if (accepted >= 0 && (errno = pthread_create(&thread, NULL, serve, (void *)(intptr_t)accepted)) == 0) {
+    if (accepted >= 0 && (errno = pthread_create(&thread, nullptr, serve, (void *)(intptr_t)accepted)) == 0) {
       pthread_detach(thread);
       continue;
     }
@@ -174,7 +174,7 @@ static bool access_files_as(uid_t uid, gid_t gid) {
  * IDs for that, and the file system IDs for sockets. Unlike a PID namespace, this lets drain.c outlive the process.
  */
 static bool confine(const char *root, uid_t id, uid_t uid, gid_t gid) {
-  return access_files_as(0, 0) && OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1 && chroot(root) == 0 &&
+  return access_files_as(0, 0) && OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, nullptr) == 1 && chroot(root) == 0 &&
          chdir("/") == 0 && prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) == 0 && setresgid(id, id, id) == 0 &&
          setresuid(id, id, id) == 0 && set_capabilities(1 << CAP_SETUID | 1 << CAP_SETGID) && access_files_as(uid, gid) &&
          set_capabilities(0) && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
@@ -203,7 +203,7 @@ int main(int argc, char **argv) {
     return fail("reading the key");
   uid_t uid = atol(argv[6]);
   gid_t gid = atol(argv[7]);
-  if (setgroups(0, NULL) != 0 || !access_files_as(uid, gid))
+  if (setgroups(0, nullptr) != 0 || !access_files_as(uid, gid))
     return fail("dropping privileges");
   int listener = start_listening();
   if (listener < 0)

@@ -138,7 +138,7 @@ static bool run(struct connection *c, int network) {
 bool relay(SSL *session, int network, int local) {
   struct connection *c = calloc(1, sizeof *c);
   bool is_complete = false;
-  if (c == NULL || fcntl(network, F_SETFL, O_NONBLOCK) < 0 || fcntl(local, F_SETFL, O_NONBLOCK) < 0) {
+  if (c == nullptr || fcntl(network, F_SETFL, O_NONBLOCK) < 0 || fcntl(local, F_SETFL, O_NONBLOCK) < 0) {
     report("preparing a connection");
   } else {
     c->session = session;

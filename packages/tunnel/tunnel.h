@@ -13,4 +13,4 @@ bool relay(SSL *session, int network, int local);
 /* Makes `end_tunnel` leave a process that drains the connections of this listener. */
 void drain_on_exit(int listener);
 int accept_local(int listener);
-_Noreturn void end_tunnel(int status);
+[[noreturn]] void end_tunnel(int status);

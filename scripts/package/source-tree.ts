@@ -10,6 +10,7 @@ import { completionScript } from '../../packages/cli/src/completion-scripts.ts';
 import { readAlternatives, unusedServices } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
 import { manualPages } from './manual-pages.ts';
+import { addNodeJs, nodeJsLicense, packagedNode } from './nodejs.ts';
 import { keyringPath } from './repository.ts';
 import type { SigningKey } from './signing-key.ts';
 import { thirdPartyLicenses } from './third-party-licenses.ts';
@@ -64,10 +65,10 @@ function writeDebianFolder(debian: string, date: Date): void {
 function writePrograms(files: string): void {
   const folder = join(files, packageFolder);
   copyProgramFiles(programFiles(inProject('dist')), folder);
-  // Use Debian's Node.js even if there is another one in /usr/local, as there is after an upgrade from Debian 12.
-  replaceIn(join(folder, 'ryokan'), '\nnode=node\n', '\nnode=/usr/bin/node\n');
+  addNodeJs(files);
+  replaceIn(join(folder, 'ryokan'), '\nnode=node\n', `\nnode=${packagedNode}\n`);
   for (const name of ['cli.cjs', 'cli-yaml.cjs'])
-    replaceIn(join(folder, name), '#!/usr/bin/env -S node --\n', '#!/usr/bin/node --\n');
+    replaceIn(join(folder, name), '#!/usr/bin/env -S node --\n', `#!${packagedNode} --\n`);
   for (const name of installedUnits) {
     const unit = readFileSync(inProject('packaging', name), 'utf8')
       .replaceAll('@RYOKAN@', '/usr/bin/ryokan')
@@ -82,7 +83,10 @@ function writePrograms(files: string): void {
     join(files, 'usr/lib/sysctl.d/60-ryokan-containers.conf'),
     readFileSync(inProject('packaging/debian/sysctl.conf'), 'utf8'),
   );
-  write(join(files, 'usr/share/doc/ryokan/third-party-licenses'), thirdPartyLicenses());
+  write(
+    join(files, 'usr/share/doc/ryokan/third-party-licenses'),
+    `${thirdPartyLicenses()}\n${nodeJsLicense()}`,
+  );
   for (const name of ['CHANGELOG.md', 'CHANGELOG.ja.md'])
     cpSync(inProject(name), join(files, 'usr/share/doc/ryokan', name));
   cpSync(inProject('docs/guide'), join(files, 'usr/share/doc/ryokan/guide'), { recursive: true });

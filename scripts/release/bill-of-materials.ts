@@ -1,4 +1,4 @@
-/** Lists the npm packages in Ryokan and the Debian packages on the ISO and in the image tiny, with their licenses, as CycloneDX. */
+/** Lists Node.js, the npm packages, and the Debian packages on the ISO and in the image tiny, with their licenses, as CycloneDX. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
@@ -34,7 +34,9 @@ export async function billOfMaterials(
   const inTiny = tiny.packages.map((entry) =>
     debianComponent(entry, tiny.debian.release, tiny.copyrightOf(entry), `${shippedTinyFolder}/copyright`),
   );
-  const all = [...npm, ...inTiny, ...(await debianComponents(base, join(work, 'pool')))];
+  const { node } = process.versions;
+  const nodeJs = component('node', node, `pkg:generic/node@${node}`, ['MIT']);
+  const all = [nodeJs, ...npm, ...inTiny, ...(await debianComponents(base, join(work, 'pool')))];
   const { license } = JSON.parse(readTextIfPresent(inProject('package.json')) ?? '{}') as { license: string };
   const ryokan = component('ryokan', version, `pkg:generic/ryokan@${encodeURIComponent(version)}`, [license]);
   // Without this component, vulnerability scanners ignore all Debian packages.

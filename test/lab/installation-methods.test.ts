@@ -62,8 +62,8 @@ test('installs the last commit from a git URL', { timeout }, async () => {
   await installAndBoot(`git+file://${join(projectRoot, '.')}#${stdout.trim()}`);
 });
 
-test.skipIf(!hasMicromamba).each([22, 24])(
-  'runs on Node.js %i (needs micromamba)',
+test.skipIf(!hasMicromamba).each([26])(
+  'runs on a shared build of Node.js %i (needs micromamba)',
   { timeout },
   async (major) => {
     const prefix = join(folder, 'node');

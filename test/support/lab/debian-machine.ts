@@ -23,7 +23,7 @@ const readBootId = 'cat /proc/sys/kernel/random/boot_id';
 const productPackages = () => readPackageList(join(projectRoot, 'packaging/debian-packages.txt'), '13');
 const basePackages = ['systemd-sysv', 'udev', 'dbus', 'iproute2', 'kmod', 'apparmor', 'qemu-guest-agent'];
 /** The cloud kernel has no USB drivers, so use the one that hosts run. */
-const morePackages = ['nodejs', 'ca-certificates', 'busybox-static', 'linux-image-amd64'];
+const morePackages = ['ca-certificates', 'busybox-static', 'linux-image-amd64'];
 
 /** Installing these under emulation would take longer than the test of Ceph itself. */
 const cephPackages = ['ceph-mon', 'ceph-mgr', 'ceph-osd', 'ceph-volume', 'ceph-mds', 'ceph-fuse'];

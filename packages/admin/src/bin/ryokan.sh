@@ -1,9 +1,9 @@
 #!/bin/sh
-# The `ryokan` program. It is a shell script because Node.js 20 cannot replace its own process, and so that
-# each command loads only its own code. scripts/build/program-script.ts fills in the command table.
+# The `ryokan` program. It is a shell script so that each command loads only its own code, and so that the daemon
+# keeps nothing of its setup in memory. scripts/build/program-script.ts fills in the command table.
 set -eu
 
-# The Debian package replaces this with the path of Debian's Node.js.
+# The Debian package replaces this with the path of its own Node.js.
 node=node
 folder=$(readlink -f -- "$0")
 folder=${folder%/*}

@@ -10,7 +10,6 @@ import { isUnfinished, statedSizes } from '../guests/core/quota/footprint.ts';
 import { readQuotas } from '../guests/core/quota/quotas.ts';
 import { chargedGuest } from '../guests/core/quota/usage.ts';
 import { guestsByBridge } from '../network/sdn/config/cluster-rules.ts';
-import { groupBy } from '../util/group-by.ts';
 import { type Member, parentOf, type StoredClass } from './documents.ts';
 import { isGroupOfOtherClass, ownGroupOf } from './enrollment.ts';
 import { membersWithNetwork } from './networks.ts';
@@ -66,7 +65,7 @@ const networkKept = (pool: string, vmid: number) =>
 /** Each member's guests and volumes are in the order in which they can be deleted. */
 export function listHoldings(store: ConfigStore, target: StoredClass, selection: Selection): Holding[] {
   const { leaving = [], resetting = [], pruning = [], includesOtherGuests, endsClass } = selection;
-  const charges = groupBy(chargedVolumes(store), ({ pool }) => pool);
+  const charges = Map.groupBy(chargedVolumes(store), ({ pool }) => pool);
   // Only the quota record identifies a spare volume. Another volume with the same VMID can be an administrator's.
   const volumes = (member: Member, isWanted: (vmid: number) => boolean) =>
     (charges.get(member.pool) ?? []).flatMap(({ vmid, volid: id, node }): VolumeHolding[] =>

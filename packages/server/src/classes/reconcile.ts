@@ -4,7 +4,6 @@ import { readUserConfig } from '../access/access-documents.ts';
 import type { UserConfigView } from '../access/user-config.ts';
 import { withClusterLock } from '../cluster/cluster-lock.ts';
 import { configDigest } from '../config-store/digest.ts';
-import { groupBy } from '../util/group-by.ts';
 import { authorizeGrowth } from './ceiling.ts';
 import { type ClassChange, type ClassRequest, missingUsers, planChange } from './change.ts';
 import { deleteHoldings } from './deletion.ts';
@@ -80,7 +79,7 @@ export async function reconcile(run: ClassRun, target: StoredClass, discard?: Di
   const present = new Set(presentMembers(readUserConfig(store), target).values());
   const enrolled = new Set(provided.filter((member) => present.has(member) && !refused.has(member)));
   const isData = ({ kind }: Holding) => kind === 'guest' || kind === 'volume';
-  const data = groupBy(holdings.filter(isData), ({ member }) => member);
+  const data = Map.groupBy(holdings.filter(isData), ({ member }) => member);
   const members = [...new Set([...provided, ...holdings.flatMap(({ member }) => member ?? [])])];
   const reconcileMember = async (member: Member) => {
     if (enrolled.has(member)) await assertReplaceable(run, images, member, data.get(member) ?? []);

@@ -81,20 +81,9 @@ export function openForSync(path: string, flags = 0): Promise<FileHandle> {
   });
 }
 
-/**
- * Like a recursive `mkdir`, which in Node.js 20 reports a full disk as ENOENT. Returns the topmost directory that was
- * created.
- */
-export async function makeFolders(path: string, mode: number): Promise<string | undefined> {
-  try {
-    return await mkdir(path, { recursive: true, mode });
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT' || dirname(path) === path) throw error;
-    const created = await makeFolders(dirname(path), mode);
-    await mkdir(path, { mode });
-    return created ?? path;
-  }
-}
+/** Creates a directory and its missing parents. Returns the topmost directory that was created. */
+export const makeFolders = (path: string, mode: number): Promise<string | undefined> =>
+  mkdir(path, { recursive: true, mode });
 
 /**
  * Creates a directory and its missing parents with mode 0755. The daemon's umask would lock out QEMU and other services
@@ -160,7 +149,7 @@ export function errorCode(error: unknown): string {
 
 /** Returns true if the file system, or the quota on it, has no free block or inode. */
 export const isNoSpace = (error: unknown): boolean =>
-  // Node.js 20 has no name for EDQUOT.
+  // Node.js has no name for EDQUOT.
   ['ENOSPC', 'EDQUOT', 'Unknown system error -122'].includes(errorCode(error));
 
 /** For `catch`: returns undefined if the file system is full and rethrows every other error. */

@@ -1,7 +1,6 @@
 /** Tells which networks are not for everyone, so that no default connects a guest to the network of someone else. */
 import { readUserConfig } from '../access/access-documents.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { groupBy } from '../util/group-by.ts';
 import { readRunningOrPending } from './sdn/config/documents.ts';
 import { hasLocalGateways } from './sdn/model.ts';
 
@@ -11,7 +10,10 @@ export function poolsByVnet(store: ConfigStore): Map<string, string[]> {
     networks.map((member) => ({ pool, vnet: member.slice('vnet/'.length) })),
   );
   return new Map(
-    [...groupBy(members, ({ vnet }) => vnet)].map(([vnet, group]) => [vnet, group.map(({ pool }) => pool)]),
+    [...Map.groupBy(members, ({ vnet }) => vnet)].map(([vnet, group]) => [
+      vnet,
+      group.map(({ pool }) => pool),
+    ]),
   );
 }
 

@@ -17,7 +17,6 @@ import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity, isSameGuest } from '../guests/core/identity.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import type { VolumeCaller } from '../storage/core/volume-access.ts';
-import { groupBy } from '../util/group-by.ts';
 import { upcomingPrunesOn } from './retentions.ts';
 
 export interface AttributedBackup extends RetentionCandidate {
@@ -176,7 +175,7 @@ export async function uncoveredBackups(
       });
     }
   };
-  for (const [vmid, group] of groupBy(volumes, (volume) => volume.vmid)) {
+  for (const [vmid, group] of Map.groupBy(volumes, (volume) => volume.vmid)) {
     caller.signal.throwIfAborted();
     const name = String(vmid ?? storage);
     if (group.some(mayBeInUse)) skip(name, damagedRecord);

@@ -22,7 +22,6 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { requireGuestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { groupBy } from '../util/group-by.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import { type Report, reportOf, requirePartner, updateReport, vmidsByUid, vmidsOf } from './documents.ts';
 
@@ -136,7 +135,7 @@ async function waitForLocks(
   vmids: readonly number[],
   { signal }: TaskContext,
 ): Promise<void> {
-  for (const [node, guests] of groupBy(vmids, (vmid) => requireGuestOwner(store, vmid).node)) {
+  for (const [node, guests] of Map.groupBy(vmids, (vmid) => requireGuestOwner(store, vmid).node)) {
     const areLocked = async () => {
       const rows = await client.getOnce(node, clusterResources, { type: 'vm' });
       return guests.every((vmid) => rows.some((row) => row.vmid === vmid && row.standby));
@@ -197,7 +196,7 @@ async function runBackups(
   task: TaskContext,
 ): Promise<void> {
   const notes = requirePartner(store, site).failback && { 'notes-template': transferNotes('{{uid}}') };
-  const runs = [...groupBy(vmids, (vmid) => requireGuestOwner(store, vmid).node)].map(
+  const runs = [...Map.groupBy(vmids, (vmid) => requireGuestOwner(store, vmid).node)].map(
     async ([node, guests]) => {
       const params = { node, storage, vmid: guests.join(','), remove: false, ...notes };
       const upid = await client.send(node, backupRun, params);

@@ -4,7 +4,6 @@ import { backupState, storedTimes } from '../backup/core/guest-state.ts';
 import { readBackupIdentity } from '../backup/keep/backup-identity.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { groupBy } from '../util/group-by.ts';
 import { reportOf, requirePartner, vmidsByUid } from './documents.ts';
 import { listSharedBackups } from './shared-backups.ts';
 
@@ -49,7 +48,7 @@ export const backupSearch =
     const uids: string[] = [];
     const read = async () => {
       const names = (await listSharedBackups(services, storage)).map(({ backup }) => backup).sort();
-      const groups = [...groupBy(names, (name) => Number(name.split('/')[1]))];
+      const groups = [...Map.groupBy(names, (name) => Number(name.split('/')[1]))];
       groups.sort(([a], [b]) => Number(vmids.includes(b)) - Number(vmids.includes(a)));
       for (const [, backups] of groups) {
         signal.throwIfAborted();

@@ -15,19 +15,5 @@ export function setExtendableTimeout(
 }
 
 /** Returns a signal that aborts when `signal` does or when the timeout expires. */
-export function withTimeLimit(signal: AbortSignal, milliseconds: number): AbortSignal {
-  // Avoid AbortSignal.any() with AbortSignal.timeout(). Nothing references the timeout signal, so Node.js 20
-  // garbage collects it before it fires.
-  const limit = new AbortController();
-  const timer = setTimeout(
-    () => limit.abort(new DOMException('The time is up', 'TimeoutError')),
-    milliseconds,
-  ).unref();
-  const stop = () => {
-    clearTimeout(timer);
-    limit.abort(signal.reason);
-  };
-  if (signal.aborted) stop();
-  else signal.addEventListener('abort', stop, { once: true, signal: limit.signal });
-  return limit.signal;
-}
+export const withTimeLimit = (signal: AbortSignal, milliseconds: number): AbortSignal =>
+  AbortSignal.any([signal, AbortSignal.timeout(milliseconds)]);

@@ -12,7 +12,6 @@ import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { readStorageConfig } from '../../storage/core/config/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/core/config/storage-config.ts';
 import type { Volume } from '../../storage/core/manager.ts';
-import { groupBy } from '../../util/group-by.ts';
 import { type BackupState, backupState, storedTimes } from '../core/guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
@@ -203,7 +202,7 @@ export class BackupInventory {
     if (last && last.expires > performance.now() && last.startMs >= notBeforeMs) return last;
     const startMs = performance.now();
     const listing = this.list(scope).then(
-      (backups) => groupBy(backups, ({ vmid }) => vmid),
+      (backups) => Map.groupBy(backups, ({ vmid }) => vmid),
       () => undefined,
     );
     const run = { listing, recorded, startMs, expires: Number.POSITIVE_INFINITY };

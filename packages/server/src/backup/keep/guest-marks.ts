@@ -4,7 +4,6 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { GuestIdentity } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/core/manager.ts';
-import { groupBy } from '../../util/group-by.ts';
 import type { Adoption } from '../core/guest-state.ts';
 import type { JobRules } from '../core/job-rules.ts';
 import type { BackupOrigin } from '../core/origin.ts';
@@ -145,7 +144,7 @@ export function markPerGuest(
     ({ volid, owner, damaged, mark }) =>
       owner !== undefined && losers.has(owner) && !damaged && mark !== 'protected' && !expired.has(volid),
   );
-  const series = groupBy(counted, ({ owner, origin }) => `${owner} ${origin && (origin.job ?? '')}`);
+  const series = Map.groupBy(counted, ({ owner, origin }) => `${owner} ${origin && (origin.job ?? '')}`);
   const successors = [...series.values()].map((kept) => kept.reduce((a, b) => (b.ctime > a.ctime ? b : a)));
   const marked = backups.map((backup): MarkedBackup => {
     if (backup.mark === 'protected') return backup;

@@ -9,7 +9,6 @@ import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { discardedText } from '../../storage/datastore/free-space.ts';
 import { isPermissionFailure } from '../../storage/datastore/pbs/api.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { groupBy } from '../../util/group-by.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import { guestTypeOf } from '../core/source.ts';
@@ -111,7 +110,7 @@ async function listAndMark(
     inspection.origins.set(volid, origin);
   }
   const markers: ((lacking: ReadonlySet<string>) => GuestMarks)[] = [];
-  for (const [id, group] of groupBy(candidates, (backup) => backup.vmid)) {
+  for (const [id, group] of Map.groupBy(candidates, (backup) => backup.vmid)) {
     const adoption = id === undefined ? undefined : filter.adoptionOf?.(id);
     const identities = [
       adoption?.guest,

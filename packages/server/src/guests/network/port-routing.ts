@@ -25,7 +25,6 @@ import type { PlannedVnet } from '../../network/sdn/compiler/plan.ts';
 import { isClosed, isRouted } from '../../network/sdn/compiler/routed-zones.ts';
 import { type Allocation, readableAllocations } from '../../network/sdn/ipam/state.ts';
 import { readApplied } from '../../network/sdn/runtime/applied.ts';
-import { groupBy } from '../../util/group-by.ts';
 import { guestOwner, salvageGuest } from '../core/guest-store.ts';
 import { identityOf } from '../core/identity.ts';
 import { guestDrivers } from '../drivers.ts';
@@ -65,8 +64,8 @@ export function gatewayNetworks(host: Pick<ForwardHost, 'paths'>): Map<string, P
 
 /** Returns a function that finds the guest that uses an address of a network. A stopped guest uses none. */
 function addressHolders(host: ForwardHost, tables: AddressTables, allocations: readonly Allocation[]) {
-  const allocated = groupBy(allocations, ({ zone, ip }) => `${zone} ${ip}`);
-  const natDevices = groupBy(natNamesFile.read(host) ?? [], ({ mac }) => mac.toUpperCase());
+  const allocated = Map.groupBy(allocations, ({ zone, ip }) => `${zone} ${ip}`);
+  const natDevices = Map.groupBy(natNamesFile.read(host) ?? [], ({ mac }) => mac.toUpperCase());
   const macs = new Map<string, string>();
   for (const [bridge, leases] of tables.leases)
     for (const { address, mac } of leases) macs.set(`${bridge} ${address}`, mac);
@@ -90,9 +89,9 @@ function addressHolders(host: ForwardHost, tables: AddressTables, allocations: r
 /** Returns a function that finds the address of a running local guest. */
 async function guestTargets(host: ForwardHost, networks: ReadonlyMap<string, PlannedVnet>) {
   const tables = await readAddressTables(host);
-  const neighbors = groupBy(tables.neighbors, ({ dev }) => dev);
+  const neighbors = Map.groupBy(tables.neighbors, ({ dev }) => dev);
   const allocated = readableAllocations(host.store);
-  const allocations = groupBy(allocated, ({ vmid }) => vmid);
+  const allocations = Map.groupBy(allocated, ({ vmid }) => vmid);
   const holderOf = addressHolders(host, tables, allocated);
   return (forward: PortForward, devices: readonly NetDevice[]): Target => {
     const own = { ...tables, neighbors: devices.flatMap(({ bridge = '' }) => neighbors.get(bridge) ?? []) };
@@ -215,7 +214,7 @@ export function applyPortForwards(host: ForwardHost): Promise<void> {
   return withNatLock(host, async () => {
     const forwards = await routeForwards(host);
     await relaysOf(host).sync(forwards.flatMap(relayTargets));
-    const tables = groupBy(forwards, (forward) => tableKey(host, forward));
+    const tables = Map.groupBy(forwards, (forward) => tableKey(host, forward));
     for (const key of [natBridge(host)?.name ?? [], tableKey(host)].flat())
       await loadPortRules(key, tables.get(key)?.flatMap((forward) => rulesOf(host, forward)) ?? []);
   });

@@ -4,7 +4,6 @@ import { stackFolder } from '@ryokan/api/schema/images/stack.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';
 import { portKey } from '../../network/port-rules.ts';
-import { groupBy } from '../../util/group-by.ts';
 import { printable } from '../../util/text/printable.ts';
 import { findOverlap, localNetworks } from './engine.ts';
 import { type Project, publishedPorts } from './model.ts';
@@ -92,7 +91,7 @@ function portFindings(project: Project, { usedPorts }: GuestFacts): (Text | fals
   const ports = publishedPorts(project);
   const label = ({ port, proto }: (typeof ports)[number]) => `${port}/${proto}`;
   const used = ports.filter((port) => usedPorts.has(portKey(port))).map(label);
-  const shared = [...groupBy(ports, label)].flatMap(([name, same]) => {
+  const shared = [...Map.groupBy(ports, label)].flatMap(([name, same]) => {
     const addresses = new Set(same.map(({ address }) => address));
     const isRival = addresses.has('') || addresses.size < same.length;
     return isRival && new Set(same.map(({ service }) => service)).size > 1 ? name : [];

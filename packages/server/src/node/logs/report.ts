@@ -30,17 +30,7 @@ const commandTimeoutMs = 10_000;
 /** A node waits 30 s for a request that it has forwarded, so no command starts later than this. */
 const lastStartMs = 15_000;
 const concurrency = 4;
-const packages = [
-  'ryokan*',
-  'linux-image-*',
-  'qemu-*',
-  'ovmf',
-  'swtpm',
-  'lxc',
-  'lxcfs',
-  'nodejs',
-  'etcd-server',
-];
+const packages = ['ryokan*', 'linux-image-*', 'qemu-*', 'ovmf', 'swtpm', 'lxc', 'lxcfs', 'etcd-server'];
 const hostPackages = [
   'systemd',
   'nftables',

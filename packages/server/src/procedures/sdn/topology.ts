@@ -31,7 +31,6 @@ import { privateNetworksIn } from '../../network/sdn/config/private-network.ts';
 import { readAllocations, subnetOf } from '../../network/sdn/ipam/state.ts';
 import { hasLocalGateways, isOnNode } from '../../network/sdn/model.ts';
 import type { Services } from '../../node/services.ts';
-import { groupBy } from '../../util/group-by.ts';
 
 type Network = ResultOf<typeof sdnTopology>[number];
 type Port = ReturnType<typeof visiblePorts>[number];
@@ -53,12 +52,12 @@ const visiblePorts = (store: ConfigStore, caller: Pick<Caller, 'can'>) =>
     .sort((a, b) => a.vmid - b.vmid);
 
 function guestsOf(ports: readonly Port[] = [], leases: readonly Lease[] = []): Network['guests'] {
-  const byMac = groupBy(leases, ({ mac }) => mac);
+  const byMac = Map.groupBy(leases, ({ mac }) => mac);
   const addressesOf = ({ addresses, mac = '' }: Port) => [
     ...addresses,
     ...(byMac.get(mac.toUpperCase()) ?? []).map(({ ip }) => ip),
   ];
-  return [...groupBy(ports, ({ vmid }) => vmid)].map(([vmid, own]) => ({
+  return [...Map.groupBy(ports, ({ vmid }) => vmid)].map(([vmid, own]) => ({
     vmid,
     node: own[0]?.node ?? '',
     addresses: [...new Set(own.flatMap(addressesOf))],
@@ -68,7 +67,7 @@ function guestsOf(ports: readonly Port[] = [], leases: readonly Lease[] = []): N
 export async function readTopology(services: Services, caller: Caller): Promise<Network[]> {
   const { store, settings } = services;
   const nodes = [...new Set([settings.node, ...Object.keys(readMembers(store)?.nodes ?? {})])].sort();
-  const ports = groupBy(visiblePorts(store, caller), ({ bridge }) => bridge);
+  const ports = Map.groupBy(visiblePorts(store, caller), ({ bridge }) => bridge);
   const nat = (await Promise.all(nodes.map((node) => natNetworkOf(services, node, ports)))).flat();
   const local = [...nat, ...(await hostBridges(services, ports, nat))];
   return [
@@ -98,8 +97,8 @@ function withForwards(store: ConfigStore, caller: Caller, guest: Network['guests
 function vnetsOf(store: ConfigStore, caller: Caller, nodes: readonly string[], ports: Ports): Network[] {
   const config = readRunningConfig(store);
   const zones = new Map(config.zones.map((zone) => [zone.id, zone]));
-  const subnetsByVnet = groupBy(config.subnets, ({ vnet }) => vnet);
-  const allocations = groupBy(
+  const subnetsByVnet = Map.groupBy(config.subnets, ({ vnet }) => vnet);
+  const allocations = Map.groupBy(
     readAllocations(store),
     (allocation) => subnetOf(config.subnets, allocation)?.vnet,
   );

@@ -18,7 +18,7 @@ type Installed = ResultOf<typeof nodeAptVersions>[number];
 export const upgradeArgs = ['--fix-broken', 'dist-upgrade'];
 
 const keyPackages =
-  /^(?:ryokan(?:-.+)?|linux-image-.+|qemu-(?:system-x86|utils)|ovmf|swtpm|lxc|lxcfs|nodejs|etcd-server|nftables|ifupdown2|lvm2|btrfs-progs|zfsutils-linux|ceph-common)$/;
+  /^(?:ryokan(?:-.+)?|linux-image-.+|qemu-(?:system-x86|utils)|ovmf|swtpm|lxc|lxcfs|etcd-server|nftables|ifupdown2|lvm2|btrfs-progs|zfsutils-linux|ceph-common)$/;
 
 /** Current states by dpkg's name. Packages in the other states are not installed. */
 const states: Readonly<Record<string, Installed['CurrentState']>> = {

@@ -37,7 +37,6 @@ import type { Services } from '../../../node/services.ts';
 import { mayReadVolume } from '../../../storage/core/volume-access.ts';
 import { freeRemovedBackups, runUpkeep } from '../../../storage/datastore/space/upkeep.ts';
 import { jobs } from '../../../tasks/jobs/jobs.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizePrune, filterOwnBackups } from '../../policy/backup-access.ts';
 
@@ -185,7 +184,7 @@ export async function reportJobPrune(services: Services, job: Section, only: str
   const storage = named ?? defaultStorage();
   const guests = selectedGuests(services, selectionIn(job) as BackupOptions, sectionValue(job, 'node'));
   const client = clusterClient(services, { signal: call.signal });
-  for (const [node, own] of groupBy(guests, ({ vmid }) => guestOwner(services.store, vmid)?.node)) {
+  for (const [node, own] of Map.groupBy(guests, ({ vmid }) => guestOwner(services.store, vmid)?.node)) {
     if (node === undefined || node !== (only ?? node)) continue;
     const params = { node, storage, job: job.id, 'after-backup': true };
     const { retention, filter } = planPrune(services, params);

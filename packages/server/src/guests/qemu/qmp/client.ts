@@ -299,14 +299,11 @@ export function nextEvent(
   return { happened, cancel };
 }
 
-/** Like `JSON.stringify`, but supports bigint. `JSON.rawJSON` could do this but requires Node.js 22. */
-export function jsonText(value: JsonValue | undefined): string {
-  if (typeof value === 'bigint') return String(value);
-  if (Array.isArray(value)) return `[${value.map(jsonText).join(',')}]`;
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
-  const members = Object.entries(value).filter(([, member]) => member !== undefined);
-  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${jsonText(member)}`).join(',')}}`;
-}
+/** Like `JSON.stringify`, but supports bigint. */
+export const jsonText = (value: JsonValue | undefined): string =>
+  JSON.stringify(value, (_, member: unknown) =>
+    typeof member === 'bigint' ? JSON.rawJSON(String(member)) : member,
+  );
 
 /** Returns the result of `promise`, or rejects with 'failed' after `timeout` ms or when `signal` aborts. */
 export function withDeadline<T>(

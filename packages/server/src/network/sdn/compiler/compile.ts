@@ -1,7 +1,6 @@
 /** The pure compiler from the SDN configuration and the facts about a node to the plan of that node. */
 
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import { isOnNode, type SdnConfig } from '../model.ts';
 import { compileRouting } from '../routing/compile.ts';
 import { linkIndex } from './link-index.ts';
@@ -16,8 +15,8 @@ import { skippedZone, type ZoneInput } from './zone.ts';
 const maxNameLength = 15;
 
 export function compileNode(config: SdnConfig, facts: HostFacts): NodePlan {
-  const vnetsByZone = groupBy(config.vnets, ({ zone }) => zone);
-  const subnets = groupBy(config.subnets, ({ vnet }) => vnet);
+  const vnetsByZone = Map.groupBy(config.vnets, ({ zone }) => zone);
+  const subnets = Map.groupBy(config.subnets, ({ vnet }) => vnet);
   const zones = config.zones.flatMap((zone) => {
     const vnets = vnetsByZone.get(zone.id);
     return vnets && isOnNode(zone, facts.node) ? [{ zone, vnets, subnets, config, facts }] : [];

@@ -4,7 +4,6 @@
  */
 import { contains, netmaskOf, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import type { DhcpReservation, PlannedSubnet, PlannedVnet } from './plan.ts';
 import { isClosed } from './routed-zones.ts';
 
@@ -116,7 +115,7 @@ function leaseNameLines(reservations: readonly DhcpReservation[], domain: string
       if (label && !owners.has(label)) owners.set(label, device.mac);
     }
   // A restored copy has the MAC address of its original, and dnsmasq would use the last line.
-  const hosts = [...groupBy(devices, ({ mac }) => mac)].flatMap(([mac, [first]]) => {
+  const hosts = [...Map.groupBy(devices, ({ mac }) => mac)].flatMap(([mac, [first]]) => {
     if (!first?.hostname) return [];
     const labels = new Set([dnsLabel(first.hostname), dnsLabel(first.formerName)]);
     const [name, alias] = [...labels].filter((label) => label && owners.get(label) === mac);

@@ -1,5 +1,4 @@
 /** Groups the networks of a plan for which the node is the gateway. */
-import { groupBy } from '../../../util/group-by.ts';
 import type { NodePlan, PlannedSubnet, PlannedVnet } from './plan.ts';
 
 export interface RoutedZone {
@@ -24,7 +23,7 @@ export const isPrivate = ({ anycastTunnel, isNatBridge }: PlannedVnet): boolean 
 export const isClosed = (vnet: PlannedVnet, { snat }: PlannedSubnet): boolean => isPrivate(vnet) && !snat;
 
 export const routedZones = (plan: NodePlan): RoutedZone[] =>
-  [...groupBy(plan.vnets.filter(isRouted), ({ zone }) => zone)].map(([id, vnets]) => ({
+  [...Map.groupBy(plan.vnets.filter(isRouted), ({ zone }) => zone)].map(([id, vnets]) => ({
     id,
     vnets,
     devices: [...new Set(devicesOf(vnets))],

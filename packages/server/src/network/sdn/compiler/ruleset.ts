@@ -3,7 +3,6 @@
  * They are in effect even if the firewall is disabled. A firewall rule lifts the separation with `allowedMark`.
  * The number of rules that a packet passes does not depend on the number of zones, because maps select a zone's chain.
  */
-import { groupBy } from '../../../util/group-by.ts';
 import {
   addressMatches,
   type Chain,
@@ -92,8 +91,9 @@ const toForeignBridge = (known: readonly string[]): string =>
 
 /** Zones with the same peers share their rules. */
 const mergedTraffic = ({ peerTraffic }: NodePlan): PeerTraffic[] =>
-  [...groupBy(peerTraffic, (traffic) => JSON.stringify({ ...traffic, vnis: [] })).values()].flatMap((group) =>
-    group.slice(0, 1).map((first) => ({ ...first, vnis: group.flatMap(({ vnis }) => vnis ?? []) })),
+  [...Map.groupBy(peerTraffic, (traffic) => JSON.stringify({ ...traffic, vnis: [] })).values()].flatMap(
+    (group) =>
+      group.slice(0, 1).map((first) => ({ ...first, vnis: group.flatMap(({ vnis }) => vnis ?? []) })),
   );
 
 /** Returns a chain for each zone, and the rule that jumps to the chain of a packet's zone. */

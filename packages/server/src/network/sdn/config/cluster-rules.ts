@@ -6,7 +6,6 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import { interfaces } from '../../bridge.ts';
 import { vlanDevice } from '../../tap-plan.ts';
 import type { HostLink } from '../compiler/plan.ts';
@@ -29,7 +28,7 @@ type Link = Pick<HostLink, 'name' | 'addresses' | 'untaggedVlans' | 'vlan'> &
 export async function readHost(store: ConfigStore, node: string): Promise<Host> {
   const { vnets } = readRunningOrPending(store);
   const [all, bridgeVlans] = [await interfaces(), await readBridgeVlans()];
-  const ports = groupBy(all, ({ master }) => master);
+  const ports = Map.groupBy(all, ({ master }) => master);
   const vlansOf = new Map(bridgeVlans.map((bridge) => [bridge.name, bridge]));
   const links = all
     .filter(({ name }) => !findById(vnets, name))
@@ -45,7 +44,7 @@ export async function readHost(store: ConfigStore, node: string): Promise<Host> 
 
 const indexLinks = (links: readonly Link[]) => ({
   byName: new Map(links.map((link) => [link.name, link])),
-  byTag: groupBy(links, ({ vlan }) => vlan?.tag),
+  byTag: Map.groupBy(links, ({ vlan }) => vlan?.tag),
   ports: new Set(links.flatMap(({ uplinks = [] }) => uplinks)),
 });
 
@@ -100,7 +99,7 @@ export function* hostProblems(config: SdnConfig, { node, links }: Host): Problem
     link.addresses.map((cidr) => ({ name: link.name, cidr, network: parseNetwork(cidr) })),
   );
   // Every device has an address in the same link-local network.
-  const byNetwork = groupBy(all, ({ network }) => network && formatRange(network));
+  const byNetwork = Map.groupBy(all, ({ network }) => network && formatRange(network));
   const addresses = [...byNetwork.values()].flatMap((group) => group.slice(0, 1));
   for (const subnet of config.subnets) {
     const [zone, own] = [findById(config.zones, subnet.zone), parseNetwork(subnet.cidr)];
@@ -162,7 +161,7 @@ export function guestsByBridge(store: Pick<ConfigStore, 'list'>) {
       return [...new Set(bridgesIn(text))].map((bridge) => ({ bridge, node, vmid: Number(vmid) }));
     }),
   );
-  return groupBy(devices, ({ bridge }) => bridge);
+  return Map.groupBy(devices, ({ bridge }) => bridge);
 }
 
 /** Returns the VNets that applying `config` would take away from guests. */

@@ -14,7 +14,6 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { dhcpRangeFields } from '@ryokan/api/schema/sdn/networks.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import {
   findById,
   hasLocalGateways,
@@ -41,7 +40,7 @@ import {
 
 export function* networkProblems(config: SdnConfig): Problems {
   const claims: Claim[] = [];
-  const subnets = groupBy(config.subnets, ({ zone }) => zone);
+  const subnets = Map.groupBy(config.subnets, ({ zone }) => zone);
   for (const zone of config.zones) {
     if (zone.type === 'vxlan') yield* vxlanProblems(zone, subnets.get(zone.id) ?? []);
     yield* zoneProblems(config, zone);

@@ -10,7 +10,6 @@ import { formatUserConfig } from '../../../access/user-config-text.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
 import type { ConfigStore, Write } from '../../../config-store/store.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import { randomId } from '../../../util/random-id.ts';
 import { poolsByVnet } from '../../bridge-owners.ts';
 import { readOnlyReason } from '../../host/manager.ts';
@@ -79,8 +78,8 @@ export const isVnetId = (text: string): boolean => /^[a-zA-Z][a-zA-Z0-9]{1,7}$/.
 
 /** Returns the private networks by ID. */
 export function privateNetworksIn({ zones, vnets, subnets }: SdnConfig): Map<string, PrivateNetwork> {
-  const vnetsByZone = groupBy(vnets, ({ zone }) => zone);
-  const subnetsByZone = groupBy(subnets, ({ zone }) => zone);
+  const vnetsByZone = Map.groupBy(vnets, ({ zone }) => zone);
+  const subnetsByZone = Map.groupBy(subnets, ({ zone }) => zone);
   return new Map(
     zones.flatMap((zone) => {
       const [vnet, other] = vnetsByZone.get(zone.id) ?? [];

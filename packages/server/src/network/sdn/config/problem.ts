@@ -1,7 +1,6 @@
 /** The result of validating the SDN configuration. */
 
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import type { SdnObject } from '../model.ts';
 import { type KindName, kinds } from './kinds.ts';
 
@@ -55,7 +54,7 @@ export interface Claim {
 }
 
 export function* duplicateClaims(claims: readonly Claim[]): Problems {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     claims.filter(({ value }) => value !== undefined),
     ({ scope, value }) => `${scope}\n${value}`,
   );

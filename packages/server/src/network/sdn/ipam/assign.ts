@@ -2,7 +2,6 @@
 import { contains, formatIp, parseIp, parseNetwork, parseRange } from '@ryokan/api/ip-address.ts';
 import { dhcpRangeFields } from '@ryokan/api/schema/sdn/networks.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import { dnsLabel } from '../compiler/dnsmasq.ts';
 import { parseEach, type SdnConfig, type Subnet } from '../model.ts';
 import { type Allocation, familyOf, gatewayOf, subnetOf } from './state.ts';
@@ -117,7 +116,7 @@ function followDevices(
 
 /** Lists the addresses that devices need: one per family, in zones with both an IPAM and DHCP. */
 function demandsOf(config: SdnConfig, guests: GuestDevices) {
-  const subnetsByFamily = groupBy(config.subnets, ({ vnet, cidr }) => `${vnet} ${familyOf(cidr)}`);
+  const subnetsByFamily = Map.groupBy(config.subnets, ({ vnet, cidr }) => `${vnet} ${familyOf(cidr)}`);
   const zones = new Map(config.zones.map((zone) => [zone.id, zone]));
   return [...guests.values()].flat().flatMap((device) =>
     [4, 6].flatMap((family) => {
@@ -201,7 +200,7 @@ function inOrderOfClaims(previous: readonly Allocation[], next: readonly Allocat
 
 /** Follows an apply. An address stays if a subnet of its zone still contains it, as after a change of the prefix length. */
 export function moveToSubnets(allocations: readonly Allocation[], subnets: readonly Subnet[]): Allocation[] {
-  const byZone = groupBy(subnets, ({ zone }) => zone);
+  const byZone = Map.groupBy(subnets, ({ zone }) => zone);
   return allocations.flatMap((allocation) => {
     const subnet = byZone.get(allocation.zone)?.find((other) => isHostAddress(other, allocation.ip));
     return subnet ? [{ ...allocation, cidr: subnet.cidr }] : [];

@@ -3,7 +3,6 @@
 import { msg } from '@ryokan/api/text.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
 import { listOf } from '../../../host/health-check.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import { readRunningOrPending } from '../config/documents.ts';
 import { type Problems, problemsOf } from '../config/problem.ts';
 import { findById, type SdnConfig } from '../model.ts';
@@ -13,8 +12,8 @@ import { gatewayOf, readableAllocations } from './state.ts';
 export function* allocationProblems(store: StoreView, config: SdnConfig): Problems {
   const allocations = readableAllocations(store);
   const addresses = new Set(allocations.map(({ zone, ip }) => `${zone} ${ip}`));
-  const bySubnet = groupBy(allocations, ({ zone, cidr }) => `${zone} ${cidr}`);
-  const subnetsByZone = groupBy(config.subnets, ({ zone }) => zone);
+  const bySubnet = Map.groupBy(allocations, ({ zone, cidr }) => `${zone} ${cidr}`);
+  const subnetsByZone = Map.groupBy(config.subnets, ({ zone }) => zone);
   const vnetsWithSubnet = new Set(config.subnets.map(({ vnet }) => vnet));
   for (const subnet of config.subnets) {
     const gateway = gatewayOf(subnet);

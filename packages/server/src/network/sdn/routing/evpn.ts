@@ -3,7 +3,6 @@
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { defaultVxlanPort } from '../../../host/net/ports.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import type { PlannedInterface, PlanPart } from '../compiler/plan.ts';
 import { bridgeOptions, enforced, ipv6GatewayOptions, option, vnetOptions } from '../compiler/stanzas.ts';
 import { defaultMtu, skippedZone, switchedVnet } from '../compiler/zone.ts';
@@ -47,7 +46,7 @@ export function compileEvpnZone(router: Router, zone: Zone): PlanPart {
   const isExit = isExitNode(zone, facts.node);
   const routesLocally = isExit && Boolean(zone['exitnodes-local-routing']);
   const subnets = router.subnetsByZone.get(zone.id) ?? [];
-  const byVnet = groupBy(subnets, ({ vnet }) => vnet);
+  const byVnet = Map.groupBy(subnets, ({ vnet }) => vnet);
   const subnetsOf = ({ id }: Vnet) => byVnet.get(id) ?? [];
   const vrf = `vrf_${zone.id}`;
   const input = { zone, vnets, subnets, vrf, address: underlay.address, mtu, isExit, routesLocally };

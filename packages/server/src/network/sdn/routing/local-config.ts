@@ -1,5 +1,4 @@
 /** Merges the administrator's /etc/frr/frr.conf.local into the generated configuration, as Proxmox VE does. */
-import { groupBy } from '../../../util/group-by.ts';
 import type { FrrBlock } from './frr-config.ts';
 import type { Router } from './router.ts';
 
@@ -25,7 +24,7 @@ export function mergeLocalConfig(router: Router, text: string): string {
   const [entries, merged] = [contexts.filter(mapNameOf), contexts.filter((context) => !mapNameOf(context))];
   for (const context of merged) mergeContext(router.frr, context);
   // The numbers in a route map of the API are the user's own, so the file can refer to them.
-  for (const [name = '', own] of groupBy(entries, mapNameOf))
+  for (const [name = '', own] of Map.groupBy(entries, mapNameOf))
     if (router.config.routeMaps.some((entry) => entry['route-map-id'] === name))
       for (const entry of own) mergeContext(router.frr, entry);
     else appendRouteMap(router, name, own);

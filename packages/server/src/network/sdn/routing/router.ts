@@ -2,7 +2,6 @@
 
 import { createHash } from 'node:crypto';
 import { bfdPorts, bgpPort } from '../../../host/net/ports.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import type { HostFacts, PeerTraffic } from '../compiler/plan.ts';
 import {
   type Controller,
@@ -39,8 +38,8 @@ export class Router {
     readonly config: SdnConfig,
     readonly facts: HostFacts,
   ) {
-    this.vnetsByZone = groupBy(config.vnets, ({ zone }) => zone);
-    this.subnetsByZone = groupBy(config.subnets, ({ zone }) => zone);
+    this.vnetsByZone = Map.groupBy(config.vnets, ({ zone }) => zone);
+    this.subnetsByZone = Map.groupBy(config.subnets, ({ zone }) => zone);
     this.controllers = config.controllers.filter((controller) =>
       controller.type === 'evpn' ? isOnNode(controller, facts.node) : controller.node === facts.node,
     );

@@ -1,7 +1,6 @@
 /** Compares the zones of the running configuration with the state of this node. Starts no process. */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { groupBy } from '../../../util/group-by.ts';
 import { isOnNode, type RunningConfig } from '../model.ts';
 import { readApplied } from './applied.ts';
 import { brokenDevices } from './devices.ts';
@@ -26,8 +25,8 @@ export function zoneStatuses(config: RunningConfig, node: string, dataFolder: st
   const { plan, version } = readApplied(dataFolder);
   const broken = new Set(brokenDevices(plan));
   const planned = new Set(plan.vnets.map(({ name }) => name));
-  const problems = groupBy(plan.problems, ({ zone }) => zone);
-  const vnetsByZone = groupBy(config.vnets, ({ zone }) => zone);
+  const problems = Map.groupBy(plan.problems, ({ zone }) => zone);
+  const vnetsByZone = Map.groupBy(config.vnets, ({ zone }) => zone);
   const statusOf = (vnet: string, zone: string): VnetStatus => {
     if (version < config.version) return { vnet, status: 'pending' };
     if (broken.has(vnet))
