@@ -1,5 +1,5 @@
 /** Builds a runnable checkout of an earlier release, to test the upgrade from the previous one or to record a data format. */
-import { rm } from 'node:fs/promises';
+import { glob, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
@@ -22,7 +22,7 @@ export async function oldReleaseMissing(commit: string): Promise<string | undefi
 export function oldRelease(cacheDir: string, commit: string): Promise<string> {
   return cachedAsset(cacheDir, {
     name: `release-${commit.slice(0, 7)}`,
-    inputs: { revision: 2, commit, node: process.version },
+    inputs: { revision: 3, commit, node: process.version },
     build: (folder) => buildOldRelease(folder, commit),
   });
 }
@@ -32,6 +32,18 @@ async function buildOldRelease(folder: string, commit: string): Promise<void> {
   await run('git', ['-C', projectRoot, 'archive', '--output', archive, commit]);
   await run('tar', ['-xf', archive, '-C', folder]);
   await rm(archive);
+  await isolateLibraries(folder);
   // The launcher installs the npm packages of that release's own lock file.
   await run(join(folder, 'ryokan'), ['build'], { timeout: 600_000 });
+}
+
+/**
+ * Users ran 0.3.0 on Node.js 20. On version 26, it mixes the system's libcrypto with that of Node.js and crashes, unless
+ * the library binds to its own functions.
+ */
+async function isolateLibraries(folder: string): Promise<void> {
+  for await (const name of glob('packages/server/src/**/ffi.ts', { cwd: folder })) {
+    const source = await readFile(join(folder, name), 'utf8');
+    await writeFile(join(folder, name), source.replace('load(file)', 'load(file, { deep: true })'));
+  }
 }

@@ -160,7 +160,7 @@ describe('statements', () => {
     const insert = database.prepare<Item>(insertItem);
     expect(() => insert.run('a\0b', 1)).toThrow('NUL');
     // @ts-expect-error The test passes an invalid value.
-    expect(() => insert.run('a', undefined)).toThrow('cannot be bound');
+    expect(() => insert.run('a', Symbol())).toThrow('cannot be bound');
     expect(items()).toEqual([]);
     // Passing a boolean requires a cast. Some SQLite bindings abort the process on it.
     // @ts-expect-error The test passes an invalid value.

@@ -1,16 +1,16 @@
 /**
- * Encrypts and decrypts with AES-256-GCM on the thread pool, using the system's libcrypto. The ciphers of Node.js
+ * Encrypts and decrypts with AES-256-GCM on the thread pool, calling the libcrypto in Node.js. The ciphers of Node.js
  * either run on the main thread or copy the data there, and allocate a new buffer for each result.
  */
 import { compute } from './compute.ts';
-import { callOnThreadPool, nativeLibrary } from './ffi.ts';
+import { builtIntoNode, callOnThreadPool, nativeLibrary } from './ffi.ts';
 
 export const tagSize = 16;
 const keySize = 32;
 /** EVP_CTRL_AEAD_SET_IVLEN, EVP_CTRL_AEAD_GET_TAG and EVP_CTRL_AEAD_SET_TAG */
 const [setIvLength, getTag, setTag] = [0x9, 0x10, 0x11];
 
-const library = nativeLibrary('libcrypto.so.3', (crypto) => ({
+const library = nativeLibrary(builtIntoNode, (crypto) => ({
   cipher: crypto.func('void *EVP_aes_256_gcm()')() as unknown,
   newContext: crypto.func('void *EVP_CIPHER_CTX_new()'),
   freeContext: crypto.func('void EVP_CIPHER_CTX_free(void *context)'),

@@ -2,11 +2,18 @@
 
 type Library = ReturnType<typeof import('koffi')['load']>;
 
-/** Returns a function that loads a system library on first use, because most processes never need it. */
-export function nativeLibrary<T>(file: string, use: (library: Library) => T): () => Promise<T> {
+/** In place of a file, selects the libraries that Node.js includes and exports, such as OpenSSL. */
+export const builtIntoNode = null;
+
+/** Returns a function that loads a library on first use, because most processes never need it. */
+export function nativeLibrary<T>(
+  file: string | typeof builtIntoNode,
+  use: (library: Library) => T,
+): () => Promise<T> {
   let loaded: Promise<T> | undefined;
   return () => {
-    loaded ??= import('koffi').then(({ load }) => use(load(file)));
+    // Without `deep`, a library would call the functions of another version of itself that Node.js exports, and crash.
+    loaded ??= import('koffi').then(({ load }) => use(load(file, { deep: true })));
     return loaded;
   };
 }

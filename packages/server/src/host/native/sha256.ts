@@ -1,14 +1,14 @@
 /**
- * Computes SHA-256 of multi-megabyte buffers on the libuv thread pool, using the system's libcrypto. Both
+ * Computes SHA-256 of multi-megabyte buffers on the libuv thread pool, calling the libcrypto in Node.js. Both
  * built-in alternatives are slower. Hashing on the main thread leaves the pool idle. Web Crypto first copies
  * the data, which costs more than hashing it.
  */
 import { compute } from './compute.ts';
-import { callOnThreadPool, type NativeFunction, nativeLibrary } from './ffi.ts';
+import { builtIntoNode, callOnThreadPool, type NativeFunction, nativeLibrary } from './ffi.ts';
 
 const digestSize = 32;
 
-const library = nativeLibrary('libcrypto.so.3', (crypto) => {
+const library = nativeLibrary(builtIntoNode, (crypto) => {
   const algorithm = crypto.func('void *EVP_sha256()')();
   const begin = crypto.func('int EVP_DigestInit_ex(void *context, void *algorithm, void *engine)');
   const end = crypto.func('int EVP_DigestFinal_ex(void *context, void *digest, void *length)');
