@@ -44,6 +44,6 @@ async function buildOldRelease(folder: string, commit: string): Promise<void> {
 async function isolateLibraries(folder: string): Promise<void> {
   for await (const name of glob('packages/server/src/**/ffi.ts', { cwd: folder })) {
     const source = await readFile(join(folder, name), 'utf8');
-    await writeFile(join(folder, name), source.replace('load(file)', 'load(file, { deep: true })'));
+    await writeFile(join(folder, name), source.replace('load(file, options)', 'load(file, { deep: true })'));
   }
 }
