@@ -8,6 +8,8 @@ export interface MockGuest {
   lock?: string;
   tags: string;
   template?: 1;
+  /** The project of a stack, and the output of its last failure. */
+  stack?: { compose: string; env: string; failure: string };
   config: Record<string, unknown>;
   pending: Record<string, string | null>;
 }

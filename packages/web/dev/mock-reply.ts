@@ -48,6 +48,7 @@ export function resourceOf(guest: MockGuest): Record<string, unknown> {
     ...(guest.vmid === 111 ? { hastate: 'error' } : {}),
     ...(guest.tags ? { tags: guest.tags } : {}),
     ...(guest.lock ? { lock: guest.lock } : {}),
+    ...(guest.stack ? { stack: 1 } : {}),
     ...(guest.template ? { template: 1 } : {}),
   };
 }

@@ -17,6 +17,7 @@ import { mappings } from './en/mappings.ts';
 import { missingDisks } from './en/missing-disks.ts';
 import { reclaim } from './en/reclaim.ts';
 import { snapshots } from './en/snapshots.ts';
+import { stack } from './en/stack.ts';
 import { templates } from './en/templates.ts';
 import { wizard } from './en/wizard.ts';
 
@@ -39,6 +40,7 @@ export const enGuests = {
   ...missingDisks,
   ...reclaim,
   ...snapshots,
+  ...stack,
   ...templates,
   ...wizard,
 } as const;

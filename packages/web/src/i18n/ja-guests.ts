@@ -17,6 +17,7 @@ import { mappings } from './ja/mappings.ts';
 import { missingDisks } from './ja/missing-disks.ts';
 import { reclaim } from './ja/reclaim.ts';
 import { snapshots } from './ja/snapshots.ts';
+import { stack } from './ja/stack.ts';
 import { templates } from './ja/templates.ts';
 import { wizard } from './ja/wizard.ts';
 
@@ -39,6 +40,7 @@ export const jaGuests = {
   ...missingDisks,
   ...reclaim,
   ...snapshots,
+  ...stack,
   ...templates,
   ...wizard,
 } as const;

@@ -1,4 +1,5 @@
 /** Common tasks, under the words that users type for them. Each opens a form or a confirmation. */
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import type { Can } from '../../api/privileges.ts';
 import type { Resource } from '../../api/rows.ts';
 import { hasAreaPrivilege } from '../../api/session.ts';
@@ -26,6 +27,7 @@ export function tasksOf(
     ],
     [mayCreate, 'create.container', '/create/lxc', 'new add lxc ct 新規 コンテナ作成'],
     [mayCreate, 'create.application', '/create/launch?image=lxc/%2Bregistry', 'new run oci docker 新規'],
+    [mayCreate, 'create.stack', `/create/launch?image=lxc/${stackImage}`, 'new docker compose yaml 新規'],
     [mayCreate, 'import.palette', '/create/import', 'ova ovf vmdk qcow2'],
     [hasAreaPrivilege('vms', 'VM.Backup'), 'create.restore', '/create/restore', 'recover guest vm 復元 復旧'],
     [can('/', 'Sys.Modify'), 'palette.protect', '/datacenter/protection', 'schedule backup 定期バックアップ'],

@@ -159,6 +159,7 @@ export const common = {
   'word.reboot': 'Reboot',
   'word.containers': 'Containers',
   'word.bridge': 'Bridge',
+  'diff.counts': 'Lines added: {{added}}, removed: {{removed}}',
   'word.port': 'Port',
   'word.path': 'Path',
   'word.server': 'Server',

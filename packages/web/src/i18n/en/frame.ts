@@ -9,6 +9,7 @@ export const frame = {
   'create.menuLabel': 'Create VM or container',
   'create.restore': 'Restore from backup',
   'create.vm': 'Create VM',
+  'create.stack': 'Launch Compose stack',
   'create.application': 'Launch application',
   'create.launch': 'Launch from image',
   'kind.lxc': 'Container',

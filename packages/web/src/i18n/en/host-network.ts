@@ -38,7 +38,6 @@ export const hostNetwork = {
   'hostNetwork.patternSingle': 'One port and a bridge for node and guests',
   'hostNetwork.patternVlans': 'Management, guests and storage separated by VLAN',
   'hostNetwork.diff': 'Changes to the network configuration',
-  'hostNetwork.diffCounts': 'Lines added: {{added}}, removed: {{removed}}',
   'hostNetwork.pending': 'Pending changes',
   'hostNetwork.picture': 'Network overview',
   'hostNetwork.prepare': 'Prepare changes',

@@ -156,6 +156,7 @@ export const common = {
   'word.reboot': '再起動',
   'word.containers': 'コンテナ',
   'word.bridge': 'ブリッジ',
+  'diff.counts': '追加 {{added}} 行、削除 {{removed}} 行',
   'word.port': 'ポート',
   'word.path': 'パス',
   'word.server': 'サーバ',

@@ -9,6 +9,7 @@ export const frame = {
   'create.menuLabel': '仮想マシンまたはコンテナを作成',
   'create.restore': 'バックアップからリストア',
   'create.vm': '仮想マシンを作成',
+  'create.stack': 'Compose スタックを起動',
   'create.application': 'アプリケーションを起動',
   'create.launch': 'イメージから起動',
   'kind.lxc': 'コンテナ',

@@ -38,7 +38,6 @@ export const hostNetwork = {
   'hostNetwork.patternSingle': '1 つのポートと、ノードとゲストが使用するブリッジ',
   'hostNetwork.patternVlans': '管理、ゲスト、ストレージを VLAN で分離',
   'hostNetwork.diff': 'ネットワーク設定の変更内容',
-  'hostNetwork.diffCounts': '追加 {{added}} 行、削除 {{removed}} 行',
   'hostNetwork.pending': '保留中の変更',
   'hostNetwork.picture': 'ネットワークの構成図',
   'hostNetwork.prepare': '変更を準備',

@@ -4,7 +4,9 @@ import CubeIcon from '@patternfly/react-icons/dist/esm/icons/cube-icon';
 import CubesIcon from '@patternfly/react-icons/dist/esm/icons/cubes-icon';
 import HddIcon from '@patternfly/react-icons/dist/esm/icons/hdd-icon';
 import HistoryIcon from '@patternfly/react-icons/dist/esm/icons/history-icon';
+import LayerGroupIcon from '@patternfly/react-icons/dist/esm/icons/layer-group-icon';
 import ServerIcon from '@patternfly/react-icons/dist/esm/icons/server-icon';
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import { type ReactNode, useEffect } from 'react';
 import { Link, useSearchParams } from 'react-router';
 import { hasAreaPrivilege } from '../../api/session.ts';
@@ -22,6 +24,7 @@ const sources = [
     'create.applicationAbout',
     'create.application',
   ],
+  [`/create/launch?image=lxc/${stackImage}`, LayerGroupIcon, 'stack.title', 'stack.about', 'create.stack'],
   ['/create/qemu', CompactDiscIcon, 'images.iso', 'create.vmAbout', 'create.vm'],
   ['/create/lxc', CubeIcon, 'images.vztmpl', 'create.containerAbout', 'create.container'],
   ['/create/restore', HistoryIcon, 'protection.backup', 'create.restoreAbout', 'create.restore'],

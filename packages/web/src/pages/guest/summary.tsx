@@ -26,6 +26,7 @@ import { ProtectionCard } from './protection/protection-card.tsx';
 import type { GuestTabProps } from './tab-props.ts';
 
 const GuestForwards = lazy(() => import('../node/network/port-forwards.tsx'));
+const StackCard = lazy(() => import('./stack/stack-card.tsx'));
 const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
 /**
@@ -103,6 +104,11 @@ export function GuestSummary(
           </>
         }
       >
+        {guest.stack && !guest.template ? (
+          <Suspense>
+            <StackCard guest={guest} />
+          </Suspense>
+        ) : null}
         {guest.template ? null : <ConnectCard guest={guest} running={running} />}
         {props.card}
         <Strip>

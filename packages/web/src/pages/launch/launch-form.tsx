@@ -6,6 +6,7 @@ import {
   maxLaunchCount,
   type OfferedImage,
 } from '@ryokan/api/methods/guests/launch.ts';
+import { stackSize } from '@ryokan/api/schema/images/stack.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useEffect, useRef, useState } from 'react';
 import { useSearchParams } from 'react-router';
@@ -21,6 +22,7 @@ import { localized } from '../../i18n/messages.ts';
 import { fromRegistry, useApplicationFields } from './application-fields.tsx';
 import { useLoginFields } from './login-fields.tsx';
 import { type LaunchOptions, usePlaceFields } from './place-fields.tsx';
+import { isStackImage, useStackFields } from './stack-fields.tsx';
 import { useLaunchSwitches } from './switch-fields.tsx';
 
 const groups = { cloud: 'launch.vms', container: 'word.containers', template: 'launch.templates' } as const;
@@ -46,11 +48,15 @@ export function LaunchForm(props: {
   );
   const image = images.find((candidate) => keyOf(candidate) === imageKey);
   const isTemplate = image?.kind === 'template';
+  const isStack = isStackImage(image);
   const [name, setName] = useState('');
   const [displayName, setDisplayName] = useState('');
   const [count, setCount] = useState('1');
   const sizes = [
     ...(isTemplate ? [{ value: '', label: t('launch.sizeOfTemplate') }] : []),
+    ...(isStack
+      ? [{ value: '', label: t('launch.sizeWithDisk', { ...stackSize, memory: stackSize.memory / 1024 }) }]
+      : []),
     ...launchSizeNames.map((value) => {
       const { cores, memory, disk } = launchSizes[value];
       const figures = { cores, memory: memory / 1024 };
@@ -69,7 +75,8 @@ export function LaunchForm(props: {
   const application = useApplicationFields(options, image);
   const login = useLoginFields(image);
   const place = usePlaceFields(options, image);
-  const switches = useLaunchSwitches(node, image?.type === 'lxc');
+  const stack = useStackFields(image, place.canForwardPorts);
+  const switches = useLaunchSwitches(node, image?.type === 'lxc' && !isStack);
   const [task, setTask] = useState<string>();
   const isOpen = useRef(true);
   useEffect(() => {
@@ -89,16 +96,24 @@ export function LaunchForm(props: {
     ...(displayName ? { 'display-name': displayName } : {}),
     ...login.params,
     ...application.params,
+    ...stack.params,
     ...place.params,
     ...switches.params,
   });
   const submit = async (send: () => Promise<string>) => {
+    stack.onSubmit?.();
     const upid = await send();
     setTask(upid);
-    await waitForTaskSuccess(upid).catch(async (error: unknown) => {
-      // Once a guest exists, submitting the form again would create it twice.
-      if ((await api.call(launchResult, { node, upid })).length === 0) throw error;
-    });
+    const failed = await waitForTaskSuccess(upid).then(
+      () => [],
+      async (error: unknown) => {
+        // Once a guest exists, submitting the form again would create it twice.
+        const kept = await api.call(launchResult, { node, upid });
+        if (kept.length === 0) throw error;
+        return kept;
+      },
+    );
+    stack.onCreated?.(failed);
     if (isOpen.current) props.onLaunched(upid, login.keyFile);
     return stayOpen;
   };
@@ -110,18 +125,24 @@ export function LaunchForm(props: {
     label:
       offer === fromRegistry
         ? t('launch.fromRegistry')
-        : `${offer.description} (${offer.type === 'lxc' ? 'CT' : 'VM'}${offer.kind === 'template' ? ` ${offer.image}` : ''})`,
+        : `${isStackImage(offer) ? t('stack.title') : offer.description} (${offer.type === 'lxc' ? 'CT' : 'VM'}${offer.kind === 'template' ? ` ${offer.image}` : ''})`,
     group: t(groupOf(offer)),
   });
   const download = image?.signed === 0 ? t('launch.downloadUnsigned') : t('launch.download');
+  const firstLaunch = isStack ? t('stack.firstLaunch') : download;
   return (
     <FormDialog
       wide
-      title={t('create.launch')}
+      title={t(isStack ? 'create.stack' : 'create.launch')}
       submit={t('launch.submit')}
       failed=""
       rules={rulesOf(launchCreate, 'env', 'volume', 'publish')}
-      ready={image !== undefined && name !== '' && count !== '' && login.isComplete && application.isComplete}
+      ready={
+        image !== undefined &&
+        name !== '' &&
+        count !== '' &&
+        [login, application, stack].every((part) => part.isComplete)
+      }
       checks={[...place.checks, ...login.checks, ...problems]}
       checking={props.isLoading}
       task={task}
@@ -149,7 +170,7 @@ export function LaunchForm(props: {
         <SelectField
           id={image === fromRegistry ? 'source' : 'image'}
           label={t('launch.image')}
-          help={image?.cached === 0 ? download : undefined}
+          help={image?.cached === 0 ? firstLaunch : undefined}
           value={imageKey}
           onChange={setImageKey}
           choices={images.map(choiceOf)}
@@ -175,6 +196,8 @@ export function LaunchForm(props: {
         {login.passwordField}
         {application.fields}
       </div>
+      {stack.fields}
+      {stack.forwardField}
       {login.keysField}
       {place.forwardField}
       {switches.fields}

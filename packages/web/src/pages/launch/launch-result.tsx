@@ -5,13 +5,19 @@ import { taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid, taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { Link, useNavigate } from 'react-router';
+import { useGuest } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
+import { guestDisplayName } from '../../api/rows.ts';
 import { CodeBlock } from '../../components/code-block.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useT } from '../../i18n/index.ts';
 import { ConnectionView } from '../guest/connection.tsx';
+import StackCard from '../guest/stack/stack-card.tsx';
+
+/** Each list of services polls its guest, so a larger launch shows only links. */
+const maxServiceLists = 3;
 
 /** Shows the guests of a launch while they boot, with the commands for logging in. */
 export function LaunchResult({ upid, keyFile }: { upid: string; keyFile: string | undefined }) {
@@ -25,7 +31,7 @@ export function LaunchResult({ upid, keyFile }: { upid: string; keyFile: string 
   return (
     <Dialog
       size="medium"
-      title={t(first?.application ? 'launch.launched' : 'launch.logIn')}
+      title={t(first?.stack ? 'stack.title' : first?.application ? 'launch.launched' : 'launch.logIn')}
       onClose={() => void navigate(first ? `/${first.type}/${first.vmid}` : '/')}
     >
       <div className="ry-form-rows">
@@ -40,14 +46,34 @@ export function LaunchResult({ upid, keyFile }: { upid: string; keyFile: string 
             guests.length === 0 ? (
               <p>{t('launch.noGuests')}</p>
             ) : (
-              guests.map((guest) => (
-                <GuestLogin key={guest.vmid} node={node} guest={guest} keyFile={keyFile} />
-              ))
+              guests.map((guest) =>
+                guest.stack ? (
+                  <LaunchedStack
+                    key={guest.vmid}
+                    guest={guest}
+                    showsServices={guests.length <= maxServiceLists}
+                  />
+                ) : (
+                  <GuestLogin key={guest.vmid} node={node} guest={guest} keyFile={keyFile} />
+                ),
+              )
             )
           }
         </Loaded>
       </div>
     </Dialog>
+  );
+}
+
+function LaunchedStack({ guest, showsServices }: { guest: LaunchedGuest; showsServices: boolean }) {
+  const row = useGuest(guest.vmid).guest;
+  return (
+    <>
+      <p>
+        <Link to={`/${guest.type}/${guest.vmid}`}>{guestDisplayName(guest)}</Link>
+      </p>
+      {row && showsServices ? <StackCard guest={row} /> : null}
+    </>
   );
 }
 

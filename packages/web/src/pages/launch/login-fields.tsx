@@ -7,8 +7,9 @@ import { SshKeysField, saveSshKeys, useSavedSshKeys } from '../../forms/ssh-keys
 import { useT } from '../../i18n/index.ts';
 import { saveFile } from '../../util/save-file.ts';
 import { generateKeyPair, keyFileOf, newKeyFileName } from './key-pair.ts';
+import { isStackImage } from './stack-fields.tsx';
 
-/** The keys and the password of a launch. A template has its own login, so it needs neither. An application has none. */
+/** The keys and the password of a launch. A template has its own login, so it needs neither. An application has none, and a stack gets the saved keys. */
 export function useLoginFields(image: OfferedImage | undefined) {
   const [isTemplate, hasSsh] = [image?.kind === 'template', image?.ssh !== 0];
   const t = useT();
@@ -24,7 +25,7 @@ export function useLoginFields(image: OfferedImage | undefined) {
     setEdited(publicKey);
   };
   const checks: Check[] = [];
-  if (image?.application) return { params: {}, checks, isComplete: true };
+  if (image?.application || isStackImage(image)) return { params: {}, checks, isComplete: true };
   // These are hints, not errors, because the form opens with them. `isComplete` keeps it from being submitted.
   if (!hasSsh) checks.push({ state: 'info', text: t('launch.noSsh') });
   else if (!isTemplate && keys.trim() === '')

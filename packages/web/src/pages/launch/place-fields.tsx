@@ -5,6 +5,7 @@ import { useChoice, useShownState } from '../../forms/core/shown-state.ts';
 import { CheckField, SelectField } from '../../forms/fields.tsx';
 import type { Check } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { isStackImage } from './stack-fields.tsx';
 
 export type LaunchOptions = ResultOf<typeof launchOptions>;
 
@@ -29,10 +30,10 @@ export function usePlaceFields(options: LaunchOptions, image: OfferedImage | und
   const [storage, setStorage] = useChoice(['', ...storages]);
   const [bridge, setBridge] = useChoice(bridges);
   const forwardable = options['forward-bridges'] ?? (nat ? [nat] : []);
-  const canForward =
+  const canForwardPorts =
     (options['forward-pools']?.includes(pool) ?? mayChange) &&
-    image?.ssh !== 0 &&
     (bridge ? bridge === newNat || forwardable.includes(bridge) : forwardable.length > 0);
+  const canForward = canForwardPorts && image?.ssh !== 0 && !isStackImage(image);
   const [forwards, setForwards] = useShownState(canForward, true, false);
   const checks: Check[] = [];
   if (options.pools.length === 0) checks.push({ state: 'error', text: t('launch.noPool') });
@@ -48,6 +49,7 @@ export function usePlaceFields(options: LaunchOptions, image: OfferedImage | und
       'forward-ssh': forwards,
     },
     checks,
+    canForwardPorts,
     forwardField: canForward ? (
       <CheckField
         id="forward-ssh"

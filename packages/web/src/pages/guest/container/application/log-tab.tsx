@@ -1,12 +1,12 @@
 import { Button } from '@patternfly/react-core';
 import { lxcOutput } from '@ryokan/api/methods/lxc/lxc-application.ts';
-import { useEffect, useRef } from 'react';
 import { Navigate } from 'react-router';
 import { useGuestConfig } from '../../../../api/hooks.ts';
 import { useCall } from '../../../../api/query.ts';
 import { pathOf } from '../../../../api/rows.ts';
 import { Panel } from '../../../../components/facts.tsx';
 import { Loaded } from '../../../../components/feedback/loaded.tsx';
+import { LogOutput } from '../../../../components/feedback/log-output.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { useVisible } from '../../../../util/use-visible.ts';
 import type { GuestTabProps } from '../../tab-props.ts';
@@ -45,35 +45,11 @@ function Log({ guest: { node, vmid } }: GuestTabProps) {
               </Button>
             }
           >
-            {text === '' ? <p>{t('app.noOutput')}</p> : <Output text={text} />}
+            {text === '' ? <p>{t('app.noOutput')}</p> : <LogOutput text={text} label={t('app.output')} />}
             <p className="ry-subtle">{t('app.logHelp', { lines, command: `ryokan logs ${vmid} --all` })}</p>
           </Panel>
         </div>
       )}
     </Loaded>
-  );
-}
-
-/** Follows new lines, unless the user has scrolled up. */
-function Output({ text }: { text: string }) {
-  const t = useT();
-  const box = useRef<HTMLPreElement>(null);
-  const isAtEnd = useRef(true);
-  useEffect(() => {
-    if (text && box.current && isAtEnd.current) box.current.scrollTop = box.current.scrollHeight;
-  }, [text]);
-  return (
-    <pre
-      ref={box}
-      className="ry-log"
-      tabIndex={0}
-      role="log"
-      aria-label={t('app.output')}
-      onScroll={({ currentTarget: { scrollHeight, scrollTop, clientHeight } }) => {
-        isAtEnd.current = scrollHeight - scrollTop - clientHeight < 24;
-      }}
-    >
-      {text}
-    </pre>
   );
 }
