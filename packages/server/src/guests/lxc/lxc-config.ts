@@ -166,7 +166,12 @@ const escaped = (path: string): string =>
   path.replace(/[\s\\]/g, (char) => `\\${char.charCodeAt(0).toString(8).padStart(3, '0')}`);
 
 function netDevices(config: LxcConfig, host: LxcHost): Line[] {
-  if (host.netDevices.length === 0) return [['net.0.type', 'empty']];
+  // The flag brings up the loopback device, which an application does not do itself.
+  if (host.netDevices.length === 0)
+    return [
+      ['net.0.type', 'empty'],
+      ['net.0.flags', 'up'],
+    ];
   return host.netDevices.flatMap(({ index, device, mtu }): Line[] => {
     const key = `net${index}` as 'net0';
     const netDevice = fieldsOfKey(lxcNetFields, key, config[key] ?? '');
