@@ -51,16 +51,16 @@ test('sends nothing to a neighbor whose IP and MAC address the VM claims', async
 test('checks a VM over its bridge, and through its agent if only that reaches the port', async () => {
   await lab.node.cliWith({ timeout: 300_000 }, 'launch', 'tiny', 'web');
   const set = (check: string) => lab.admin.call('PUT', vm(100, '/config'), { check, ...quick });
-  await set('tcp:22');
-  await expectState(100, 'healthy');
-  expect(await lab.run('ss', '--tcp', '--all', '--numeric', 'dport', '22')).toContain('10.77.0.');
-  await set('http:81/ok');
-  await expectState(100, 'unhealthy');
+  // The agent would connect to the loopback address, so only the bridge leads to port 80.
+  const serve = (place: string) => `httpd -h /tmp/www -p ${place} >/dev/null 2>&1`;
+  const ownAddress = "$(ip -4 -o address show scope global | awk -F '[ /]+' '{ print $4 }')";
   await set(
-    'command:mkdir -p /tmp/www; : >/tmp/www/ok; httpd -h /tmp/www -p 127.0.0.1:81 >/dev/null 2>&1; true',
+    `command:mkdir -p /tmp/www; : >/tmp/www/ok; ${serve(`${ownAddress}:80`)}; ${serve('127.0.0.1:81')}; true`,
   );
   await expectState(100, 'healthy');
-  for (const check of ['http:81/ok', 'tcp:81']) {
+  await set('http:81/missing');
+  await expectState(100, 'unhealthy');
+  for (const check of ['http:80/ok', 'http:81/ok', 'tcp:81']) {
     await set(check);
     await expectState(100, 'healthy');
   }
