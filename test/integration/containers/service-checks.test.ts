@@ -20,6 +20,7 @@ const cli = async (...args: string[]) => {
 };
 const Healthcheck = { Test: ['CMD-SHELL', '[ -e "/cache/$V" ] && [ $(id -u) = 33 ]'] };
 const image = (name: string, script: string) => busyboxApplication(lab, name, script, {}, { Healthcheck });
+const wentBack = /previous image again: .*unhealthy/;
 const ready = `: >/cache/$V; ${serve}`;
 
 beforeAll(async () => {
@@ -102,12 +103,33 @@ test('starts a guest only when the service before it works, or its time is up', 
 test("goes back from an image whose program lives but fails the image's check", async () => {
   await lab.set(101, { 'check-timing': 'start=3' });
   const hangs = await image('hangs', serve);
-  expect(await cli('update-image', '101', hangs, '--wait', '1')).toMatch(/previous image again: .*unhealthy/);
+  expect(await cli('update-image', '101', hangs, '--wait', '1')).toMatch(wentBack);
   expect(await cli('update-image', '101', await image('good', ready), '--wait', '1')).toContain(
     'check has passed',
   );
-  await lab.inside(101, 'rm /cache/good');
+  await lab.inside(101, 'rm /cache/good; sleep 3');
   expect(await cli('update-image', '101', hangs, '--wait', '1')).toContain('the new image stays, but');
+});
+
+test('goes back although one check of the previous program has failed', async () => {
+  await cli('update-image', '101', await image('works', ready), '--wait', '1');
+  const check = 'command:! rm /cache/fail-once && [ -e /cache/$V ]';
+  // The long interval leaves the failure to the update's own check.
+  await lab.set(101, { check, 'check-timing': 'start=3,interval=3600' });
+  await expectState(101, 'healthy');
+  await lab.inside(101, 'sleep 3; : >/cache/fail-once');
+  expect(await cli('update-image', '101', await image('dead', serve), '--wait', '1')).toMatch(wentBack);
+});
+
+test('goes back if the previous program was stopped, or still in its start period', async () => {
+  const dead = await image('dead2', serve);
+  await lab.power(101, 'stop');
+  expect(await cli('update-image', '101', dead, '--wait', '1')).toMatch(wentBack);
+  expect(await lab.status(101)).toMatchObject({ status: 'stopped' });
+
+  await lab.set(101, { check: 'command:false', 'check-timing': 'start=20' });
+  await lab.power(101, 'start');
+  expect(await cli('update-image', '101', dead, '--wait', '1')).toMatch(wentBack);
 });
 
 test('warns if a program without a check no longer listens after an update', async () => {
@@ -129,7 +151,7 @@ test('fails the boot test of a container that stays up but is unhealthy', async 
         .sort()
         .at(-1) ?? log.join('\n');
     return lab.admin.waitForTask(
-      await lab.admin.call('POST', `${lab.node.path}/vzdump/boot-test`, { volume, timeout: 5 }),
+      await lab.admin.call('POST', `${lab.node.path}/vzdump/boot-test`, { volume, timeout: 10 }),
     );
   };
   expect((await bootTest('tcp:80')).exitstatus).toContain('port 80 accepts no connection');
