@@ -3,10 +3,11 @@
  *
  * @module-tag safety
  */
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
 import { type TarEntry, tarOf } from '../../support/containers/hostile-tar.ts';
@@ -59,6 +60,62 @@ test('copies a folder into and out of an application that has no shell', async (
   await cli('cp', '-r', join(lab.folder, 'site'), 'app:/app');
   await cli('cp', '-r', 'app:/app/site', join(lab.folder, 'site-back'));
   expect(await readFile(join(lab.folder, 'site-back/index.html'), 'utf8')).toBe('hello');
+});
+
+describe('a copy onto a full disk', () => {
+  const mib = (count: number) => randomBytes(count * 1024 ** 2);
+  const inside = (script: string) => lab.inside(201, script);
+  const files = () => inside('cd /srv; find . -type f | sort | while read f; do echo $f; head -c 9 $f; done');
+  const leftovers = () => inside('find /srv -name lost+found -prune -o -name "*ryokan*" -print');
+  let source: string;
+  let before: string;
+
+  beforeAll(async () => {
+    await lab.create(201, { rootfs: 'local:0.1', mp0: 'local:0.03,mp=/srv/site/volume', start: 1 });
+    await inside('cd /srv/site; echo old >data; ln data link; echo old >volume/data; echo old >.kept');
+    // This leaves 12 MiB on the root disk, and 4 MiB on the volume.
+    const leave = 'head -c $(($2 << 20)) /dev/zero >$1/gap; sync; cat /dev/zero >$1/full; sync; rm $1/gap';
+    await inside(`leave() { ${leave}; }; leave / 12; leave /srv/site/volume 4; sync`);
+    before = await files();
+  }, 120_000);
+  beforeEach(async () => {
+    source = join(await mkdtemp(join(lab.folder, 'full-')), 'site');
+    await mkdir(join(source, 'volume'), { recursive: true });
+  });
+
+  test.each([
+    ['a file that fits only once', 'data', 8, 'data', 'site/data'],
+    ['a file that does not fit', 'data', 20, 'data', 'site/data'],
+    ['a new file', 'data', 20, 'data', 'site/new'],
+    ['a folder', 'data', 20, '', ''],
+    ['a folder with a mount point', 'volume/data', 8, '', ''],
+  ])('changes nothing in the guest: %s', async (_, file, size, from, to) => {
+    await writeFile(join(source, file), mib(size));
+    const { stderr } = await attempt('cp', '-r', join(source, from), `box201:/srv/${to}`);
+    expect(stderr).toContain('No space left');
+    expect(await files()).toBe(before);
+    expect(await leftovers()).toBe('');
+  });
+
+  test('succeeds if the data fits, and keeps the other files and the links of a single file', async () => {
+    for (const file of ['data', 'volume/data', '..new']) await writeFile(join(source, file), 'new\n');
+    await cli('cp', join(source, 'data'), 'box201:/srv/site');
+    await cli('cp', '-r', source, 'box201:/srv');
+    expect(await inside('cd /srv/site; echo $(cat link volume/data ..new .kept)')).toMatch(
+      /^new new new old$/m,
+    );
+    expect(await leftovers()).toBe('');
+  });
+
+  test.each(['/srv/large/data', '/srv/large/.'])('changes nothing on the node: %s', async (path) => {
+    await lab.inside(200, 'mkdir -p /srv/large; head -c 3000000 /dev/urandom >/srv/large/data');
+    const script =
+      'mount -t tmpfs -o size=1m none "$0" && cd "$0" && echo old >data && "$@" .; ls -A; cat data';
+    const copy = [ryokanProgram(projectRoot), ...withData('cp', '-r', `box200:${path}`)];
+    const { stdout, stderr } = await run('unshare', ['--mount', 'sh', '-c', script, source, ...copy]);
+    expect(stderr).toMatch(/No space left|Wrote only/);
+    expect(stdout).toBe('data\nold\n');
+  });
 });
 
 test('says what to use instead of SSH for an application', async () => {

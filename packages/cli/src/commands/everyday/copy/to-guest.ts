@@ -1,7 +1,7 @@
 /** Copies a file or folder of this node into a guest. New files belong to root. */
 import { readdirSync, statSync } from 'node:fs';
 import { basename, posix } from 'node:path';
-import { unpackCommand } from '@ryokan/api/guest-exec/unpack.ts';
+import { unpackCommand, unpackPrograms } from '@ryokan/api/guest-exec/unpack.ts';
 import { ApiError, LocalError } from '../../../errors.ts';
 import type { Session } from '../../../session.ts';
 import { type GuestRow, guestLabel } from '../find-guest.ts';
@@ -9,16 +9,30 @@ import { inspectGuestPath, shellCommand } from './guest-path.ts';
 import { transfer } from './transfer.ts';
 
 /**
- * An existing file is overwritten only once all data has arrived. It is not renamed over, so it keeps its owner, mode
- * and links, and can be a mount point.
+ * An existing file is overwritten only once all data has arrived and a copy of the old content exists, from which a
+ * failed write is reverted. It is not renamed over, so it keeps its owner, mode and links, and can be a mount point.
  */
 const writeScript = `
-if [ ! -e "$1" ]; then umask 077; cat >"$1" && chmod "$2" "$1"; exit; fi
+umask 077; trap 'exit 1' TERM
+receive() { cat >"$1" && { [ "$(wc -c <"$1")" -ge "$2" ] || { echo 'data is missing' >&2; false; }; }; }
+if [ ! -e "$1" ]; then
+  trap '[ -L "$1" ] || rm -f "$1"' EXIT
+  receive "$1" "$3" || exit
+  trap - EXIT; chmod "$2" "$1"; exit
+fi
 if [ ! -f "$1" ]; then cat >"$1"; exit; fi
-new=$1.ryokan-$$; trap 'rm -f "$new"' EXIT; trap 'exit 1' TERM; umask 077; set -C
-cat >"$new" || exit
-[ "$(wc -c <"$new")" -ge "$3" ] || { echo "$1 was left unchanged, because data is missing" >&2; exit 1; }
-cat "$new" >|"$1"`;
+new=$1.ryokan-$$ old=$1.ryokan-old-$$; trap 'rm -f "$new" "$old"' EXIT; set -C
+if : >"$old" && receive "$new" "$3" && cat "$1" >>"$old"; then
+  trap '' TERM HUP PIPE
+  cat "$new" >|"$1" && exit
+  rm -f "$new"
+  if ! cmp -s "$old" "$1" && ! cat "$old" >|"$1"; then
+    trap - EXIT; echo "the previous content of $1 is in $old" >&2; exit 1
+  fi
+fi
+echo "$1 was left unchanged" >&2; exit 1`;
+
+const writePrograms = ['cat', 'chmod', 'rm', 'wc'];
 
 /** `target` is an absolute path. As with cp, the copy goes into it if it is a folder. */
 export async function copyToGuest(
@@ -31,7 +45,12 @@ export async function copyToGuest(
   const [isFolder, mode] = [stats.isDirectory(), stats.mode & 0o777];
   if (!isFolder && !stats.isFile())
     throw new LocalError(`'${source}' is not a regular file. Pipe its data into 'ryokan exec' instead`);
-  const { kind, options } = await inspectGuestPath(session, guest, target, [isFolder ? 'tar' : 'cat']);
+  const { kind, options } = await inspectGuestPath(
+    session,
+    guest,
+    target,
+    isFolder ? unpackPrograms : writePrograms,
+  );
   if (isFolder ? kind === 'file' : kind !== 'folder' && target.endsWith('/'))
     throw new ApiError(500, `'${target}' is not a folder in ${guestLabel(guest)}`);
   const name = basename(source) === '..' ? '.' : basename(source);
