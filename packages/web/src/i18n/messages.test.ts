@@ -1,8 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
-import { expect, it } from 'vitest';
-import { localized, localizedLine } from './messages.ts';
+import { beforeAll, expect, it } from 'vitest';
+import { loadMessages, localized, localizedLine } from './messages.ts';
+
+// Test files share their modules, and another one may have left Japanese active.
+beforeAll(async () => (await loadMessages('en'))());
 
 it('adds a final period to multi-sentence messages, but not to commands or single sentences', () => {
   expect(localized('The guest is locked. Wait for the task')).toBe('The guest is locked. Wait for the task.');
