@@ -125,10 +125,11 @@ const urlOf = (probe: Extract<PortProbe, { path: string }>) =>
   `${probe.kind}://localhost:${probe.port}${probe.path}`;
 const curlOptions = ['--fail', '--silent', '--insecure', '--globoff', '--noproxy', '*', '--output'];
 
+/** Some builds of BusyBox have an nc without -z. */
 function unixCommand(probe: PortProbe): string[] {
   const script =
     probe.kind === 'tcp'
-      ? `command -v bash && exec bash -c ': </dev/tcp/127.0.0.1/${probe.port}'; exec nc -z 127.0.0.1 ${probe.port}`
+      ? `command -v bash && exec bash -c ': </dev/tcp/127.0.0.1/${probe.port}'; nc -z 127.0.0.1 ${probe.port} || nc 127.0.0.1 ${probe.port} -e true`
       : 'url=$1; shift; command -v curl && exec curl "$@" /dev/null "$url"; exec wget -q -O /dev/null --no-check-certificate "$url"';
   return ['/bin/sh', '-c', script, 'sh', ...(probe.kind === 'tcp' ? [] : [urlOf(probe), ...curlOptions])];
 }
