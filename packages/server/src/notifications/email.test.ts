@@ -47,6 +47,23 @@ test('does not repeat an email to an address that was removed from the target', 
   ]);
 });
 
+test('sends an email to a local user without a domain', async () => {
+  const [bed, mail] = await Promise.all([notificationTestbed(), mailReceiver()]);
+  await bed.add('smtp', 'office', { ...mail.values, mailto: ['root'] });
+  await bed.notify();
+  await bed.flush();
+  expect(mail.lines).toContain('RCPT TO:<root>');
+  expect(await bed.history()).toMatchObject([{ status: 'delivered' }]);
+});
+
+test('reports a malformed sender at once instead of retrying', async () => {
+  const [bed, mail] = await Promise.all([notificationTestbed(), mailReceiver()]);
+  await bed.add('smtp', 'office', { ...mail.values, 'from-address': 'a@b@c', mailto: ['it@example.com'] });
+  await bed.notify();
+  await bed.flush();
+  expect(await bed.history()).toMatchObject([{ status: 'failed', error: expect.stringContaining('a@b@c') }]);
+});
+
 test('trusts a mail server whose certificate authority the node trusts', async () => {
   const [bed, mail] = await Promise.all([notificationTestbed(), mailReceiver()]);
   const [key, cert] = [join(bed.root, 'key.pem'), join(bed.root, 'cert.pem')];

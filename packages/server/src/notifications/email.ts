@@ -54,7 +54,8 @@ export async function sendEmail(
   const address = sectionValue(target, 'from-address') ?? `root@${hostname()}`;
   const mail = {
     from: { name, address },
-    to: [...to],
+    // As a string, a local user such as root would be taken for a display name without an address.
+    to: to.map((recipient) => (recipient.includes('@') ? recipient : { name: '', address: recipient })),
     subject: event.subject,
     text: event.text,
     ...(event.html === undefined ? {} : { html: event.html }),
@@ -85,18 +86,25 @@ export async function sendEmail(
 
 /** The members that nodemailer adds to its errors and results. */
 interface MailError {
+  readonly message?: string;
+  readonly code?: string;
+  readonly command?: string;
   readonly responseCode?: number;
   readonly response?: string;
   readonly recipient?: string;
   readonly rejectedErrors?: readonly MailError[];
 }
 
-const isPermanent = ({ responseCode = 0 }: MailError): boolean => responseCode >= 500;
+/** Includes the malformed addresses that nodemailer refuses without asking the server. */
+const isPermanent = ({ responseCode = 0, code, command }: MailError): boolean =>
+  responseCode >= 500 || (code === 'EENVELOPE' && command === 'API');
 
 function rejectionError(target: Section, rejections: readonly MailError[]): DeliveryError {
   const addresses = (errors: readonly MailError[]) => errors.flatMap(({ recipient }) => recipient ?? []);
   const deferred = addresses(rejections.filter((error) => !isPermanent(error)));
-  const list = rejections.map(({ recipient, response = '' }) => `${recipient} (${response.slice(0, 200)})`);
+  const list = rejections.map(
+    ({ recipient, message = '', response = message }) => `${recipient} (${response.slice(0, 200)})`,
+  );
   return new DeliveryError(
     msg`[notification.recipientsRefused] the mail server of '${target.id}' did not accept these recipients: ${list.join(', ')}`,
     { isPermanent: deferred.length === 0, refused: addresses(rejections.filter(isPermanent)), deferred },
