@@ -6,27 +6,40 @@ import { type AddressInfo, createServer as createPlainServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
-import { expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { hostCertificate } from './join-prompts.ts';
 
-it('returns the fingerprint of a self-signed certificate and marks it as untrusted', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ryokan-cert-'));
-  const [key, cert] = [join(folder, 'key'), join(folder, 'cert')];
+const folder = mkdtempSync(join(tmpdir(), 'ryokan-cert-'));
+
+beforeAll(() => {
   const request = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
-  execFileSync('openssl', [...request, '-subj', '/CN=pve1', '-keyout', key, '-out', cert], { stdio: 'pipe' });
-  const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) });
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  try {
-    const { port } = server.address() as AddressInfo;
-    expect(await hostCertificate(`127.0.0.1:${port}`)).toEqual({
-      fingerprint: new X509Certificate(readFileSync(cert)).fingerprint256,
-      isTrusted: false,
-    });
-  } finally {
-    server.close();
-    rmSync(folder, { recursive: true });
+  for (const name of ['unknown', 'added']) {
+    const subject = ['-subj', `/CN=${name}`, '-addext', 'subjectAltName=IP:127.0.0.1'];
+    const files = ['-keyout', join(folder, `${name}.key`), '-out', join(folder, `${name}.pem`)];
+    execFileSync('openssl', [...request, ...subject, ...files], { stdio: 'pipe' });
   }
+  // Node.js reads the authorities of the system only once.
+  vi.stubEnv('SSL_CERT_FILE', join(folder, 'added.pem'));
+});
+afterAll(() => {
+  vi.unstubAllEnvs();
+  rmSync(folder, { recursive: true });
+});
+
+it.each([
+  ['marks a self-signed certificate as untrusted', 'unknown', false],
+  ['trusts an authority that was added to the system', 'added', true],
+])('returns the fingerprint and %s', async (_title, name, isTrusted) => {
+  const cert = readFileSync(join(folder, `${name}.pem`));
+  const server = createServer({ key: readFileSync(join(folder, `${name}.key`)), cert });
+  server.listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  expect(await hostCertificate(`127.0.0.1:${port}`)).toEqual({
+    fingerprint: new X509Certificate(cert).fingerprint256,
+    isTrusted,
+  });
 });
 
 it('returns undefined when the host refuses the connection', async () => {

@@ -25,7 +25,7 @@ export async function hostCertificate(hostname: string): Promise<HostCertificate
 }
 
 async function fetchCertificate(hostname: string, servername?: string): Promise<HostCertificate | undefined> {
-  const { connect } = await import('node:tls');
+  const { connect, getCACertificates } = await import('node:tls');
   const { address, port } = splitHostPort(hostname);
   return new Promise((resolve) => {
     // Skipping verification is safe here because this connection only reads the certificate and sends no
@@ -35,6 +35,8 @@ async function fetchCertificate(hostname: string, servername?: string): Promise<
       port,
       ...(servername ? { servername } : {}),
       rejectUnauthorized: false,
+      // By default, Node.js ignores the authorities that were added to the system.
+      ca: [...getCACertificates(), ...getCACertificates('system')],
     });
     const end = (found?: HostCertificate) => {
       clearTimeout(timer);

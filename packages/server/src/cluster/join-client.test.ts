@@ -1,13 +1,15 @@
 import { X509Certificate } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { userCertificate } from '../certificates/testing/certificates.fixture.ts';
 import { clusterFiles, dataPaths } from '../host/paths.ts';
-import { JoinClient } from './join-client.ts';
+import { fetchTrustedFingerprint, JoinClient } from './join-client.ts';
 import { makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-join-')));
@@ -97,4 +99,17 @@ it('sends no further request after a wrong password or a fingerprint mismatch', 
   await expect(JoinClient.open(wrongFingerprint)).rejects.toThrow();
   // The password was not sent.
   expect(calls).toHaveLength(1);
+});
+
+it('needs no fingerprint for a certificate from an authority that was added to the node', async () => {
+  const { cert, key, ca, fingerprint } = await userCertificate(paths.root);
+  const server = createServer({ cert, key }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await expect(fetchTrustedFingerprint('127.0.0.1', port)).rejects.toThrow('Specify its fingerprint');
+  writeFileSync(join(paths.root, 'ca.pem'), ca);
+  vi.stubEnv('SSL_CERT_FILE', join(paths.root, 'ca.pem'));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await fetchTrustedFingerprint('127.0.0.1', port)).toBe(fingerprint);
 });

@@ -13,6 +13,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
+import { trustedAuthorities } from '../host/net/trusted-authorities.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { nodeConnectTimeoutMs, requestNode } from './rpc/node-request.ts';
 import { applicantApiVersion } from './supported-release.ts';
@@ -107,7 +108,12 @@ async function addressOf({ hostname, fingerprint }: JoinTarget): Promise<NodeAdd
  */
 export function fetchTrustedFingerprint(host: string, port: number): Promise<string> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host, port, servername: isIP(host) ? '' : host });
+    const socket = connect({
+      host,
+      port,
+      servername: isIP(host) ? '' : host,
+      secureContext: trustedAuthorities(),
+    });
     let isConnected = false;
     socket.setTimeout(nodeConnectTimeoutMs, () =>
       socket.destroy(new Error(`no answer within ${nodeConnectTimeoutMs / 1000} s`)),
