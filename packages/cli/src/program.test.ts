@@ -333,3 +333,22 @@ describe('qm terminal', () => {
     expect((await run('qm', 'terminal', '../../x')).code).toBe(2);
   });
 });
+
+describe('qm monitor', () => {
+  it('runs the remaining commands and exits normally if Ctrl-D arrives during a command', async () => {
+    let count = 0;
+    daemon.handle = ({ path }) => ({ body: { data: path.endsWith('/monitor') ? `reply ${++count}` : null } });
+    const pty = spawnPty(join(folder, 'qm'), ['monitor', '100'], {
+      env: { ...process.env, RYOKAN_DATA: data },
+    });
+    let screen = '';
+    pty.onData((text) => {
+      screen += text;
+    });
+    const code = new Promise<number>((resolve) => pty.onExit(({ exitCode }) => resolve(exitCode)));
+    await expect.poll(() => screen, { timeout: 30_000 }).toContain('qm> ');
+    pty.write('info status\rinfo block\r\x04');
+    expect(await code).toBe(0);
+    expect(count).toBe(2);
+  });
+});

@@ -25,8 +25,13 @@ export const monitorCommand: LocalCommand = {
       ...(isTerminal ? { output: process.stdout } : {}),
     });
     let code: number = exitCode.ok;
+    // Ctrl-C or Ctrl-D can close the input while a command runs, and prompting would then throw.
+    let isClosed = false;
+    lines.once('close', () => {
+      isClosed = true;
+    });
     const prompt = () => {
-      if (isTerminal) lines.prompt();
+      if (isTerminal && !isClosed) lines.prompt();
     };
     lines.setPrompt('qm> ');
     lines.on('SIGINT', () => lines.close());
