@@ -1,4 +1,5 @@
 /** Errors of outgoing connections. */
+import type { TLSSocket } from 'node:tls';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../files.ts';
@@ -11,6 +12,22 @@ export class CertificateError extends Error {
   ) {
     super(message);
   }
+}
+
+/** OpenSSL does not verify a chain with a shorter RSA key, whichever authority has signed it. */
+const minRsaBits = 2048;
+
+/** Returns the code of the failed verification. Node.js has none for a short key, which it reports as UNSPECIFIED. */
+export function verificationCode(socket: TLSSocket): string {
+  const code = String(socket.authorizationError);
+  if (code !== 'UNSPECIFIED') return code;
+  const chain = new Set([socket.getPeerCertificate(true)]);
+  // The iteration includes the issuers that it adds. A root is its own issuer.
+  for (const { modulus, bits = minRsaBits, issuerCertificate } of chain) {
+    if (modulus && bits < minRsaBits) return 'CERT_KEY_TOO_SMALL';
+    if (issuerCertificate) chain.add(issuerCertificate);
+  }
+  return code;
 }
 
 export function explainConnectionError(error: unknown): AnyText {

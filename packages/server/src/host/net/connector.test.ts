@@ -1,9 +1,15 @@
+import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createSecureContext, createServer as createTlsServer } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
+import { userCertificate } from '../../certificates/testing/certificates.fixture.ts';
 import { Connector } from './connector.ts';
 
 async function serve(listener: RequestListener) {
@@ -49,4 +55,18 @@ test('closes the connection if the request is aborted while the proxy opens the 
   await expect(request).rejects.toMatchObject({ name: 'AbortError' });
   await once(socket.resume(), 'end');
   socket.destroy();
+});
+
+test('names a short RSA key as the reason for distrust, and connects once the certificate is pinned', async () => {
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'ryokan-connector-'));
+  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 1024 });
+  const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  const { cert, ca, fingerprint } = await userCertificate(folder.path, { key });
+  const server = createTlsServer({ cert, key, ciphers: 'DEFAULT:@SECLEVEL=0' }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const target = { server: '127.0.0.1', port, authorities: createSecureContext({ ca }) };
+  await expect(new Connector(target).open()).rejects.toMatchObject({ code: 'CERT_KEY_TOO_SMALL' });
+  (await new Connector({ ...target, fingerprint }).open()).destroy();
 });

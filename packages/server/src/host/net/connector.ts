@@ -15,7 +15,7 @@ import type { OnReadOpts, Socket } from 'node:net';
 import { type Duplex, Readable } from 'node:stream';
 import { type DetailedPeerCertificate, type SecureContext, TLSSocket } from 'node:tls';
 import { urlHost } from '@ryokan/api/host-port.ts';
-import { CertificateError } from './connection-error.ts';
+import { CertificateError, verificationCode } from './connection-error.ts';
 import {
   basicAuthorization,
   connectRoute,
@@ -162,7 +162,7 @@ function certificateError(socket: TLSSocket, target: Target): CertificateError |
       )
     : new CertificateError(
         `its certificate is not trusted. Set its fingerprint (${found}) if it is the right one`,
-        String(socket.authorizationError),
+        verificationCode(socket),
       );
 }
 

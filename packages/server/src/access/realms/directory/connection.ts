@@ -4,6 +4,7 @@ import { type ConnectionOptions, connect as connectTls, type SecureVersion, TLSS
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
 import { Client, ResultCodeError } from 'ldapts';
+import { verificationCode } from '../../../host/net/connection-error.ts';
 import { connectDirectly, withTimeLimit } from '../../../host/net/sockets.ts';
 import { certificateAuthorities, readPemSetting } from '../certificate-files.ts';
 import { DirectoryProblem, describeDirectoryError, noStartTls, untrustedCertificate } from './explain.ts';
@@ -166,9 +167,7 @@ function checkCertificate(
   const fingerprint = socket.getPeerCertificate().fingerprint256;
   if (socket.authorized || fingerprints.includes(fingerprint)) return { security: 'verified', fingerprint };
   if (!verify || fallbacks.has(server)) return { security: 'unverified', fingerprint };
-  throw new DirectoryProblem((url) =>
-    untrustedCertificate(url, String(socket.authorizationError), fingerprint),
-  );
+  throw new DirectoryProblem((url) => untrustedCertificate(url, verificationCode(socket), fingerprint));
 }
 
 /** Proves that the server responds. Sends StartTLS or reads the root DSE, which needs no authentication. */

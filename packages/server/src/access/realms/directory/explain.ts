@@ -24,6 +24,7 @@ const networkTexts: Readonly<Record<string, Text>> = {
   ECONNRESET: msg`[access.directoryReset] closed the connection. Check whether mode is correct for this port`,
   EPROTO: msg`[access.directoryNoTls] does not use TLS on this port. Check whether mode is correct for this port`,
   CERT_HAS_EXPIRED: msg`[access.directoryCertificateExpired] has an expired certificate. Renew it`,
+  CERT_KEY_TOO_SMALL: msg`[access.directoryShortKey] has a certificate chain with an RSA key of less than 2048 bits. Renew it with a longer key`,
 };
 
 /** Messages for LDAP result codes (RFC 4511, appendix A). */

@@ -231,6 +231,8 @@ export const access = {
   'access.directoryError': '{0} がエラーを返しました: {1}',
   'access.directoryUntrusted':
     '{0} の証明書は不明な認証局のものです。capath に CA 証明書を設定してください。',
+  'access.directoryShortKey':
+    'の証明書チェーンに 2048 ビット未満の RSA 鍵があります。より長い鍵で更新してください。',
   'access.directoryOtherName': '{0} の証明書は別の名前のものです。server1 に証明書の名前を設定してください。',
   'access.directoryNoStartTls':
     '{0} は StartTLS に対応していません。サーバで TLS を有効にするか、mode を ldaps に設定してください。mode を ldap にすると、パスワードは暗号化されずに送信されます。',
