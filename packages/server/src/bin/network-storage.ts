@@ -4,11 +4,14 @@
  * with its parent.
  */
 import { RemoteCalls } from '../host/ipc/remote-calls.ts';
+import { surviveLeakedFiles } from '../host/unexpected-errors.ts';
 import { type NodeFolders, OwnFileSystem } from '../storage/core/activation/own-file-system.ts';
 import type { StorageConfig } from '../storage/core/driver.ts';
 import { createDirDriver } from '../storage/drivers/dir/dir.ts';
 import { DirLayout } from '../storage/drivers/dir/dir-layout.ts';
 import { remoteLayerMethods, remoteMethods } from '../storage/drivers/network/network-process.ts';
+
+surviveLeakedFiles();
 
 const config = JSON.parse(process.argv[2] ?? '') as StorageConfig;
 const node = JSON.parse(process.argv[3] ?? '{}') as NodeFolders;

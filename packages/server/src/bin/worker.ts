@@ -2,6 +2,8 @@
 
 import { runWorker } from '../daemon/worker.ts';
 import { unsetMallocTrimEnv } from '../host/process/heap-tuning.ts';
+import { surviveLeakedFiles } from '../host/unexpected-errors.ts';
 
 unsetMallocTrimEnv();
+surviveLeakedFiles();
 await runWorker(process.argv[2] ?? '');

@@ -7,7 +7,7 @@ import { guarded, recordUnexpected, reportUnexpected, unexpectedErrors } from '.
 function runScript(input: string): { status: number | null; lines: string[] } {
   const options = ['--bundle', '--platform=node', '--format=esm'];
   const bundle = execFileSync('node_modules/.bin/esbuild', options, { input, encoding: 'utf8' });
-  const { status, stdout } = spawnSync(process.execPath, ['--input-type=module', '-'], {
+  const { status, stdout } = spawnSync(process.execPath, ['--expose-gc', '--input-type=module', '-'], {
     input: bundle,
     encoding: 'utf8',
   });
@@ -88,4 +88,19 @@ test('keepServing survives exceptions in timers, sockets and promises', () => {
   expect(status).toBe(0);
   expect(lines.at(-1)).toBe('3');
   expect(lines.slice(0, 3).sort()).toEqual(['promise', 'socket', 'timer']);
+});
+
+test('surviveLeakedFiles records a file that was never closed, and exits on any other exception', () => {
+  const script = `
+    import { open } from 'node:fs/promises';
+    import { reportUnexpected, surviveLeakedFiles } from ${JSON.stringify(new URL('./unexpected-errors.ts', import.meta.url).pathname)};
+    surviveLeakedFiles();
+    reportUnexpected((error, where) => {
+      console.log(where);
+      setTimeout(() => { throw new Error('other'); });
+    });
+    void open('/dev/null');
+    setInterval(() => gc(), 20);
+    setTimeout(() => process.exit(2), 30_000);`;
+  expect(runScript(script)).toEqual({ status: 1, lines: ['the garbage collector'] });
 });

@@ -75,6 +75,20 @@ export function keepServing(): void {
 }
 
 /**
+ * Node.js throws an uncaught exception when the garbage collector closes a FileHandle. In a process without
+ * `keepServing`, that would end unrelated work at a random moment. Records the leak instead. Any other exception still
+ * ends the process.
+ */
+export function surviveLeakedFiles(): void {
+  process.on('uncaughtException', (error) => {
+    if (messageOf(error).startsWith('A FileHandle object was closed during garbage collection'))
+      return recordUnexpected(error, 'the garbage collector');
+    console.error(error);
+    process.exit(1);
+  });
+}
+
+/**
  * Runs `work` in the context of one call. If an async callback registered by `work` throws, `end` is called
  * with the error.
  */

@@ -109,10 +109,7 @@ export async function unpackDisk(
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const image = await imageOf(run, archive, device);
   const present = await open(image, 'r').catch(() => undefined);
-  if (present) {
-    await present.utimes(new Date(), new Date());
-    return present.close();
-  }
+  if (present) return present.utimes(new Date(), new Date()).finally(() => present.close());
   await withVmSource(archive, task.signal, async ({ sizes, fill }) => {
     const size = sizes.get(device);
     if (size === undefined)

@@ -24,7 +24,7 @@ export async function sendFile(
   try {
     if (!namePattern.test(name)) throw new Error(`'${name}' is no file to be sent`);
     const path = join(spool, name);
-    const file = await open(path);
+    await using file = await open(path);
     // The data stays readable through the open handle.
     await unlink(path);
     const { size } = await file.stat();

@@ -63,8 +63,7 @@ export async function formatLuks(image: ImageSource, key: KeyFile, folder: strin
     const file = await open(header, 'r+');
     const sectors = Buffer.alloc(4);
     sectors.writeUInt32BE(headerSize / 512);
-    await file.write(sectors, 0, sectors.length, payloadOffset);
-    await file.close();
+    await file.write(sectors, 0, sectors.length, payloadOffset).finally(() => file.close());
     const from = { source: { driver: 'file', filename: header }, format: 'raw' } as const;
     await fillImage({ from, to: { source: image.source, format: 'raw' }, zeroed: false, writeThrough: true });
   } finally {

@@ -67,18 +67,14 @@ export async function findUnchanged(
 
 /** Writes the paths that `findUnchanged` has found to the file `names`, except for those in `parts`. */
 export async function writeNames(names: string, parts: readonly ListedPart[]): Promise<void> {
-  const [all, wanted] = [await open(`${names}.all`, 'r'), await open(names, 'w', 0o644)];
-  try {
-    let place = 0;
-    for (const { from, to } of parts) {
-      await copyBytes(all, place, from, wanted);
-      place = to;
-    }
-    await copyBytes(all, place, (await all.stat()).size, wanted);
-  } finally {
-    await all.close();
-    await wanted.close();
+  await using all = await open(`${names}.all`, 'r');
+  await using wanted = await open(names, 'w', 0o644);
+  let place = 0;
+  for (const { from, to } of parts) {
+    await copyBytes(all, place, from, wanted);
+    place = to;
   }
+  await copyBytes(all, place, (await all.stat()).size, wanted);
 }
 
 async function copyBytes(source: FileHandle, from: number, to: number, target: FileHandle): Promise<void> {

@@ -258,7 +258,7 @@ async function receiveImageFile(
     // The trash of the sender owns these, so nothing here would ever delete them.
     for (const snapshot of snapshots.filter(isHeldSnapshot)) await imageSnapshot('delete', staged, snapshot);
     const { uid, gid, mode } = await stat(path);
-    const file = await open(staged, 'r+');
+    await using file = await open(staged, 'r+');
     await file.chown(uid, gid);
     await file.chmod(mode & 0o777);
     await file.sync();
