@@ -6,9 +6,6 @@ const Optional = Type.Optional;
 export const rosterEncodings = ['utf-8', 'shift_jis', 'windows-1252', 'utf-16le', 'utf-16be'] as const;
 export type RosterEncoding = (typeof rosterEncodings)[number];
 
-export const rosterFields = ['login', 'number', 'email', 'name', 'family', 'given'] as const;
-export type RosterField = (typeof rosterFields)[number];
-
 /** The value of a column option that leaves its field empty. */
 export const noColumn = 'none';
 
@@ -55,8 +52,3 @@ export const RosterOptions = Type.Object({
   'keep-rows': rows('Rows of the roster that are members although the preview skips or questions them'),
 });
 export type RosterOptions = Static<typeof RosterOptions>;
-
-/** Returns the name that a spreadsheet gives the column, which is counted from 1. */
-export const columnLetter = (column: number): string =>
-  (column > 26 ? columnLetter(Math.floor((column - 1) / 26)) : '') +
-  String.fromCharCode(65 + ((column - 1) % 26));

@@ -1,5 +1,6 @@
 /** `ryokan class`. */
 import { readFileSync } from 'node:fs';
+import { columnLetter, rosterFields } from '@ryokan/api/display/roster-columns.ts';
 import { onBehalfOfHeader, type ResultOf } from '@ryokan/api/method.ts';
 import type {
   ClassMemberRow,
@@ -7,7 +8,6 @@ import type {
   classPreview,
   classRemoval,
 } from '@ryokan/api/methods/guests/classes.ts';
-import { columnLetter, RosterOptions, rosterFields } from '@ryokan/api/schema/pools/roster.ts';
 import type { ParamValues } from '../../arguments.ts';
 import { ApiError, exitCode, LocalError, UsageError } from '../../errors.ts';
 import { type LocalCommand, specOf } from '../../local-command.ts';
@@ -123,10 +123,9 @@ const runOnClass = async (session: Session, action: string, params: ParamValues)
 const dateOf = ({ output }: Session, end: unknown): string =>
   cell(end, { name: 'end', renderer: 'timestamp' }, output.human);
 
-async function readPreview({ api }: Session, params: ParamValues): Promise<Preview> {
-  const own = Object.entries(params).filter(([name]) =>
-    ['poolid', 'roster', 'login-prefix', ...Object.keys(RosterOptions.properties)].includes(name),
-  );
+async function readPreview({ api, manifest }: Session, params: ParamValues): Promise<Preview> {
+  const accepted = specOf(manifest, previewCommand).params;
+  const own = Object.entries(params).filter(([name]) => name in accepted);
   return (await api.call('POST', '/cluster/classes/preview', Object.fromEntries(own))).data as Preview;
 }
 
@@ -217,6 +216,22 @@ const action = (verb: string, description: string, question?: string, required?:
     },
   });
 
+const previewCommand = classCommand('preview', {
+  method: 'classes.preview',
+  args: ['poolid'],
+  required: ['roster'],
+  description:
+    'Shows how a roster file is read, the members that it gives a class, and the row of each error. Changes nothing.',
+  async run({ session, params }) {
+    const preview = await readPreview(session, params);
+    session.system.out(
+      (await machineReadableText(preview, session.output.format, session.system.loadYaml)) ?? '',
+    );
+    await showPreview(session, preview);
+    return exitCode.ok;
+  },
+});
+
 export const classCommands: readonly LocalCommand[] = [
   classCommand('list', {
     method: 'classes.list',
@@ -241,21 +256,7 @@ export const classCommands: readonly LocalCommand[] = [
     description: 'Lists the members of a class with their guests.',
     run: show,
   }),
-  classCommand('preview', {
-    method: 'classes.preview',
-    args: ['poolid'],
-    required: ['roster'],
-    description:
-      'Shows how a roster file is read, the members that it gives a class, and the row of each error. Changes nothing.',
-    async run({ session, params }) {
-      const preview = await readPreview(session, params);
-      session.system.out(
-        (await machineReadableText(preview, session.output.format, session.system.loadYaml)) ?? '',
-      );
-      await showPreview(session, preview);
-      return exitCode.ok;
-    },
-  }),
+  previewCommand,
   classCommand('create', {
     method: 'classes.apply',
     args: ['poolid'],

@@ -1,11 +1,6 @@
 /** Decides which column holds each field: the one that the user has chosen, or else the one that clearly does. */
-import {
-  columnLetter,
-  noColumn,
-  type RosterField,
-  type RosterOptions,
-  rosterFields,
-} from '@ryokan/api/schema/pools/roster.ts';
+import { columnLetter, type RosterField, rosterFields } from '@ryokan/api/display/roster-columns.ts';
+import { noColumn, type RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type Heading, headingOf } from './header.ts';
 import {

@@ -1,5 +1,5 @@
 /** Proposes the header of a roster by the headings that it knows, in English or Japanese. */
-import type { RosterField } from '@ryokan/api/schema/pools/roster.ts';
+import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 import { filledCells, isTitle, looksLikeEmail, looksLikeNumber, type Row } from './row.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** Turns one row of a roster into a member. */
 import { createHash } from 'node:crypto';
-import type { RosterField } from '@ryokan/api/schema/pools/roster.ts';
+import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type Columns, excerpt, type Row, writesFamilyFirst } from './row.ts';
 

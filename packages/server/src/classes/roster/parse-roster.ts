@@ -2,8 +2,10 @@
  * Reads the members of a class from a roster file. Each row that is not blank ends up as a member, as an ignored
  * row or as an error. Where the options are silent and the file is not clear, an error asks for the option.
  */
+
+import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import type { RosterField, RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
+import type { RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
 import { msg, Text } from '@ryokan/api/text.ts';
 import { columnsOf, mapColumns } from './columns.ts';
 import { findHeader, headingsAt } from './header.ts';

@@ -1,5 +1,5 @@
 /** The rows of a roster, and the forms that their cells can have. */
-import type { RosterField } from '@ryokan/api/schema/pools/roster.ts';
+import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 
 export interface Row {
   /** Counted from 1, as in a spreadsheet: blank rows count, and line breaks inside a cell do not. */

@@ -1,14 +1,9 @@
 /** Shows how the node reads a roster file, and lets the teacher change the sheet, the header, the columns and the rows. */
 import { Button, Checkbox } from '@patternfly/react-core';
+import { columnLetter, rosterFields } from '@ryokan/api/display/roster-columns.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { classPreview } from '@ryokan/api/methods/guests/classes.ts';
-import {
-  columnLetter,
-  noColumn,
-  type RosterEncoding,
-  type RosterOptions,
-  rosterFields,
-} from '@ryokan/api/schema/pools/roster.ts';
+import { noColumn, type RosterEncoding, type RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
