@@ -1,5 +1,5 @@
 /** The disks and pools that these tests name do not exist, so that a missing guard cannot destroy anything. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from './testing/storage-testbed.ts';
 
 let bed: Testbed;
@@ -33,4 +33,14 @@ test.each([
 test('another node with its own data folder checks the disk itself', async () => {
   const { reason } = await bed.call('PUT', '/nodes/pve1/disks/wipedisk', { disk: device });
   expect(reason).toContain(device);
+});
+
+test.each([
+  ['zfs', []],
+  ['lvmthin', []],
+  ['lvm', { leaf: 0, children: [] }],
+])('disks/%s lists nothing on a node without the tools', async (path, data) => {
+  vi.stubEnv('PATH', `/${name}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await bed.call('GET', `/nodes/pve1/disks/${path}`)).toMatchObject({ status: 200, data });
 });

@@ -1,11 +1,13 @@
-/** Lists the node's LVM volume groups, thin pools and ZFS pools with their usage. */
+/** Lists the node's LVM volume groups, thin pools and ZFS pools with their usage. A node without the tools has none. */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { disksLvmList, disksThinList, disksZfsList } from '@ryokan/api/methods/storage/disks.ts';
+import { hasProgram } from '../../../host/process/tools.ts';
 import { lvmReport } from '../../tools/lvm.ts';
 import { zfsRows } from '../../tools/zfs.ts';
 
 export async function volumeGroupTree(): Promise<ResultOf<typeof disksLvmList>> {
+  if (!hasProgram('vgs')) return { leaf: 0, children: [] };
   const [groups, volumes] = await Promise.all([
     lvmReport('vgs', ['vg_name', 'vg_size', 'vg_free', 'lv_count']),
     lvmReport('pvs', ['pv_name', 'vg_name', 'pv_size', 'pv_free']),
@@ -29,6 +31,7 @@ export async function volumeGroupTree(): Promise<ResultOf<typeof disksLvmList>> 
 }
 
 export async function thinPoolReport(): Promise<ResultOf<typeof disksThinList>> {
+  if (!hasProgram('lvs')) return [];
   const fields = ['lv_name', 'vg_name', 'lv_attr', 'lv_size', 'data_percent'] as const;
   const rows = await lvmReport('lvs', [...fields, 'lv_metadata_size', 'metadata_percent']);
   const share = (size: string, percent: string) => Math.round((Number(size) * Number(percent)) / 100);
@@ -45,6 +48,7 @@ export async function thinPoolReport(): Promise<ResultOf<typeof disksThinList>> 
 }
 
 export async function zfsPoolReport(): Promise<ResultOf<typeof disksZfsList>> {
+  if (!hasProgram('zpool')) return [];
   const rows = await zfsRows('zpool', ['name', 'size', 'free', 'alloc', 'frag', 'dedup', 'health']);
   return rows.map(({ name, size, free, alloc, frag, dedup, health }) => ({
     name,

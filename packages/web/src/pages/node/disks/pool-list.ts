@@ -1,5 +1,4 @@
 /** Merges the ZFS pools, thin pools, volume groups and directories on a node's disks into a single list. */
-import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   disksDirectoryList,
@@ -91,9 +90,7 @@ export function usePools(node: string) {
   const lvm = useCall(disksLvmList, { node });
   const directories = useCall(disksDirectoryList, { node });
   const all = [zfs, thin, lvm, directories];
-  // Ignore `state` errors. They mean that the LVM or ZFS tools are not installed, so the node has no pools of
-  // that kind.
-  const failed = all.find(({ error }) => error && !(error instanceof ApiError && error.code === 'state'));
+  const failed = all.find(({ error }) => error);
   return {
     pools: poolsOf({
       zfs: zfs.data,
