@@ -38,6 +38,8 @@ const click = (selector: string) => async (page: Page) => {
 const fromProtection = (row: number) =>
   click(`.ry-protection > :nth-child(${row}) .ry-protection-actions > :first-child`);
 
+const openRecoveryKey = click('.ry-page-note button');
+
 const ha = '/datacenter/ha';
 
 export const clusterPages: readonly PageScenario[] = [
@@ -81,12 +83,13 @@ export const clusterPages: readonly PageScenario[] = [
   { name: 'backup-now', path: '/qemu/100/backups', act: add },
   { name: 'backup-files', path: '/qemu/100/backups', act: fromMenu(0, 1) },
   { name: 'backup-test', path: '/qemu/100/backups', act: fromMenu(0, 2) },
-  { name: 'backup-key', path: '/datacenter/protection', act: add },
+  { name: 'protection-all', path: '/datacenter/protection', act: add },
+  { name: 'backup-key', path: '/datacenter/protection', act: openRecoveryKey },
   {
     name: 'backup-key-made',
     path: '/datacenter/protection',
     act: async (page) => {
-      await add(page);
+      await openRecoveryKey(page);
       await page.locator('[role=dialog] .pf-v6-c-modal-box__footer button').first().click();
       await page.locator('.ry-qr').waitFor();
     },

@@ -15,7 +15,7 @@ test('marks the placeholder of a webhook body as an example', () =>
     await button(page, 'Add target').click();
     await page.getByRole('dialog').getByRole('combobox').first().selectOption('webhook');
     expect(await page.getByRole('textbox', { name: 'Body' }).getAttribute('placeholder')).toBe(
-      'Empty by default. Example: { "text": {{ json message }} }',
+      'By default, JSON with the title and message. Example: { "text": {{ json message }} }',
     );
   }));
 
