@@ -118,8 +118,9 @@ test('the wizard stays on a step whose field shows a value that it would not sub
 test('a wizard that was closed announces its result and leaves the user on the current page', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/tasks');
+    // The router numbers its entries, and Close goes back only from one that it has added.
     await page.evaluate(
-      "history.pushState({}, '', '/create/qemu?node=pve1'); dispatchEvent(new PopStateEvent('popstate'))",
+      "history.pushState({ idx: 1 }, '', '/create/qemu?node=pve1'); dispatchEvent(new PopStateEvent('popstate'))",
     );
     await openWizardStep(page, 'Confirm');
     await page.getByText('.iso').first().waitFor();
