@@ -2,7 +2,7 @@
  * Provides translations whose keys and placeholders are checked by the compiler. Each language's dictionary
  * is loaded on demand.
  */
-import i18next from 'i18next';
+import i18next, { type FormatterModule } from 'i18next';
 import { initReactI18next, useTranslation } from 'react-i18next';
 import { formatNumber } from '../util/format.ts';
 import type { Language } from '../util/preferences.ts';
@@ -63,11 +63,17 @@ export async function loadTranslator(language: Language, parts: readonly Part[])
   return i18next.getFixedT(language) as unknown as Translate;
 }
 
-function formatCount(value: unknown, _: unknown, language = 'en', { interpolationkey = '' } = {}): string {
-  return interpolationkey === 'count' && typeof value === 'number'
-    ? formatNumber(value, language)
-    : String(value);
-}
+/** Formats counts for the locale, as in 1,000. Other numbers, such as VMIDs, stay as they are. */
+const countFormatter: FormatterModule = {
+  type: 'formatter',
+  init: () => undefined,
+  add: () => undefined,
+  addCached: () => undefined,
+  format: (value, _format, language = 'en', options) =>
+    options?.interpolationkey === 'count' && typeof value === 'number'
+      ? formatNumber(value, language)
+      : String(value),
+};
 
 /** The most recently requested language. */
 let requestedLanguage: Language | undefined;
@@ -79,24 +85,24 @@ let requestedLanguage: Language | undefined;
 export async function switchLanguage(language: Language): Promise<void> {
   requestedLanguage = language;
   if (!i18next.isInitialized) {
-    await i18next.use(initReactI18next).init({
-      lng: language,
-      fallbackLng: false,
-      keySeparator: false,
-      nsSeparator: false,
-      interpolation: {
-        // React escapes what it renders.
-        escapeValue: false,
-        // Format counts for the locale, as in 1,000.
-        alwaysFormat: true,
-        format: formatCount,
-      },
-      // Browser tests fail on an error in the console.
-      saveMissing: true,
-      missingKeyHandler: (_languages, _namespace, key) => console.error(`no text for ${key}`),
-      resources: {},
-      showSupportNotice: false,
-    } as Parameters<typeof i18next.init>[0]);
+    await i18next
+      .use(initReactI18next)
+      .use(countFormatter)
+      .init({
+        lng: language,
+        fallbackLng: false,
+        keySeparator: false,
+        nsSeparator: false,
+        interpolation: {
+          // React escapes what it renders.
+          escapeValue: false,
+          alwaysFormat: true,
+        },
+        // Browser tests fail on an error in the console.
+        saveMissing: true,
+        missingKeyHandler: (_languages, _namespace, key) => console.error(`no text for ${key}`),
+        resources: {},
+      });
   }
   const applyMessages = await loadMessages(language);
   // Loop because a page opened during the load may request more parts.
