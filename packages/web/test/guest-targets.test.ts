@@ -59,11 +59,16 @@ test.each([
     await choose(page, menu, action);
     expect(await submit(page, action)).not.toHaveProperty('pool');
     await page.addInitScript(() => {
-      const session = { username: 'bob@pve', csrf: 'x', cap: {}, renewed: Date.now() };
+      const cap = { storage: { 'Datastore.AllocateSpace': 1 } };
+      const session = { username: 'bob@pve', csrf: 'x', cap, renewed: Date.now() };
       localStorage.setItem('ryokan.session', JSON.stringify(session));
     });
     const privileges = { 'VM.Allocate': 1, 'VM.Audit': 1, 'VM.Backup': 1, 'VM.Clone': 1 };
-    await respond(page, /access\/permissions/, { '/pool/team': privileges, '/vms/100': privileges });
+    await respond(page, /access\/permissions/, {
+      '/pool/team': privileges,
+      '/vms/100': privileges,
+      '/storage': { 'Datastore.AllocateSpace': 1 },
+    });
     await page.reload();
     await choose(page, menu, action);
     expect(await submit(page, action)).toMatchObject({ pool: 'team' });
