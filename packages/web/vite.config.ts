@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 import react from '@vitejs/plugin-react';
 import { defineConfig, type Plugin } from 'vite';
+import { withoutApiDescriptions } from './scripts/api-descriptions.ts';
 import { textLoading } from './scripts/text-loading.ts';
 
 /** Writes a .gz and a .br file next to each text file of the build. The gateway serves them directly. */
@@ -77,7 +78,13 @@ const splitChunkName = (group: string) => (id: string, modules: Modules) =>
 const api = process.env.RYOKAN_API ?? 'http://127.0.0.1:18006';
 
 export default defineConfig({
-  plugins: [textLoading(join(import.meta.dirname, 'src')), react(), preloadLinks(), precompress()],
+  plugins: [
+    textLoading(join(import.meta.dirname, 'src')),
+    withoutApiDescriptions(),
+    react(),
+    preloadLinks(),
+    precompress(),
+  ],
   css: {
     postcss: {
       plugins: [
@@ -98,6 +105,8 @@ export default defineConfig({
     manifest: true,
     chunkSizeWarningLimit: 700,
     rolldownOptions: {
+      // The UI does not read the registry of methods, so the definitions that no page uses can be dropped.
+      treeshake: { manualPureFunctions: ['defineMethod', 'Type', 'Optional', 'Enum', 'Bit', 'Format'] },
       output: {
         // The gateway uses HTTP/1.1, so a few larger files load faster than many small ones. Modules shared
         // by many pages are grouped, and the rest stay in their page's chunk.
