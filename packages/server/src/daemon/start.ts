@@ -42,7 +42,7 @@ import { followHostTimeZone } from '../host/time-zone.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { queuedImports } from '../import/assistant/scheduler.ts';
-import { interruptedImageUpdates } from '../launch/lxc/image-update/supervise.ts';
+import { interruptedUpdates } from '../launch/update/supervise.ts';
 import { watchForeignFilters } from '../network/foreign-filters/watch.ts';
 import { adoptTrial, watchTrials } from '../network/host/trial/trial.ts';
 import { recordEvents } from '../node/logs/event-recorder.ts';
@@ -277,7 +277,7 @@ const superviseInterruptedWork = (services: DaemonServices): Stop =>
   supervise(
     [
       queuedImports(services),
-      interruptedImageUpdates(services),
+      interruptedUpdates(services),
       interruptedClusterUpdate(services),
       selftestLeftovers(services),
       unfinishedTrashEntries(services),

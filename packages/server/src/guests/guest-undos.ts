@@ -28,18 +28,11 @@ import { revertHeld, revertHeldUndo } from './core/trash/held-state.ts';
 import { settleEntry, settleEntryUndo } from './core/trash/rename.ts';
 import { assertNotMoved, removeUnusedVolume } from './core/undo-volume.ts';
 import { guestDriver, guestDrivers } from './drivers.ts';
-import { startServices, startServicesUndo } from './stack/commands.ts';
 
 export function guestUndos(undos: UndoTable, services: GuestServices): void {
   creationUndos(undos, services);
   volumeUndos(undos, services);
   snapshotUndos(undos, services);
-  undos.on(startServicesUndo, async (args) => {
-    const vmid = Number(args.vmid);
-    const type = guestOwner(services.store, vmid)?.type;
-    if (type && guestDrivers[type].lifecycle.isRunning(services.paths, vmid))
-      await startServices({ services, vmid });
-  });
   for (const driver of Object.values(guestDrivers)) driver.registerUndos(undos, services);
 }
 

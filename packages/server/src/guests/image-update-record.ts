@@ -1,9 +1,9 @@
 /**
- * The record of an image update in progress, from which a later task can complete it. It is a file on the node
- * rather than part of the config, which can come from elsewhere: the resumed task acts on it as root.
+ * The record of an application's image update or a stack's change in progress, from which a later task can complete it.
+ * It is a file on the node rather than part of the config, which can come from elsewhere: the resumed task acts on it as root.
  */
 import { join } from 'node:path';
-import { type Static, Type } from '@ryokan/api/schema/types.ts';
+import { Enum, type Static, Type } from '@ryokan/api/schema/types.ts';
 import {
   makeFolders,
   readDirOrEmpty,
@@ -16,10 +16,14 @@ import { inspectJson } from '../host/records/json-record.ts';
 
 const Optional = Type.Optional;
 
-const schema = Type.Object({
+const guest = {
   vmid: Type.Integer(),
-  /** Tells the container from a later one with its VMID. */
+  /** Tells the guest from a later one with its VMID. */
   uid: Optional(Type.String()),
+};
+
+const schema = Type.Object({
+  ...guest,
   wasRunning: Type.Boolean(),
   /** The program had exited, and its restart policy was about to start it again. */
   wasRestarting: Optional(Type.Boolean()),
@@ -47,10 +51,36 @@ const schema = Type.Object({
 
 export type UpdateRecord = Static<typeof schema>;
 
+const stackSchema = Type.Object({
+  ...guest,
+  /** The files and tags have not been changed yet in `stopping`, and have been reverted in `restarting`. */
+  step: Enum(['stopping', 'changing', 'starting', 'restarting']),
+  /** In ms since the epoch. */
+  began: Type.Number(),
+  waitSeconds: Type.Integer(),
+  wasHealthy: Type.Boolean(),
+  tags: Type.Array(
+    Type.Object({
+      name: Type.String(),
+      before: Type.String(),
+      after: Type.String(),
+      wasPresent: Type.Boolean(),
+    }),
+  ),
+  snapshot: Optional(Type.String()),
+  /** Set once it is decided to go back. */
+  failure: Optional(Type.String()),
+});
+
+export type StackRecord = Static<typeof stackSchema>;
+
 const folderOf = (paths: DataPaths) => join(paths.root, 'image-updates');
 const fileOf = (paths: DataPaths, vmid: number) => join(folderOf(paths), String(vmid));
 
-export async function saveRecord(paths: DataPaths, record: UpdateRecord): Promise<UpdateRecord> {
+export async function saveRecord<R extends UpdateRecord | StackRecord>(
+  paths: DataPaths,
+  record: R,
+): Promise<R> {
   await makeFolders(folderOf(paths), 0o700);
   await writeFileAtomic(fileOf(paths, record.vmid), JSON.stringify(record));
   return record;
@@ -58,6 +88,9 @@ export async function saveRecord(paths: DataPaths, record: UpdateRecord): Promis
 
 export const readRecord = (paths: DataPaths, vmid: number): UpdateRecord | undefined =>
   inspectJson<UpdateRecord>(schema, readTextIfPresent(fileOf(paths, vmid)) ?? '').value;
+
+export const readStackRecord = (paths: DataPaths, vmid: number): StackRecord | undefined =>
+  inspectJson<StackRecord>(stackSchema, readTextIfPresent(fileOf(paths, vmid)) ?? '').value;
 
 export const removeRecord = (paths: DataPaths, vmid: number): void => void removeFiles([fileOf(paths, vmid)]);
 

@@ -61,6 +61,13 @@ const changeParams = {
         'Name of a folder in /srv/.stack/staged of the guest, with files too large for compose-files.',
     }),
   ),
+  sync: Optional(
+    Type.Boolean({
+      default: false,
+      description:
+        "The files are those of the project's folder. An override file that was sent before and is missing now is put aside, and the variables of --env stay in .env.",
+    }),
+  ),
 };
 
 const stackPort = Type.Object({
@@ -177,6 +184,12 @@ export const stackApply = defineMethod({
       }),
     ),
     ...stackStartParams,
+    resume: Optional(
+      Type.Boolean({
+        default: false,
+        description: 'Complete an interrupted change. The node does this itself.',
+      }),
+    ),
   }),
   returns: Type.String(),
   // The handler also checks VM.Snapshot.

@@ -15,6 +15,9 @@ export const stagingFolder = '/srv/.stack/staged';
 /** The names under which Compose finds its file, in its order of preference. */
 export const composeFileNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 
+/** The lines of `.env` below this one come from `--env`. */
+export const variablesHeading = '# Set with --env. These stay when the project is applied again.';
+
 /** With the two texts, an archive of this many base64 characters fits into a request. */
 export const maxComposeFilesLength = 200_000;
 

@@ -14,7 +14,15 @@ import { ask, isConfirmed } from '../everyday/confirm.ts';
 import { findGuest, type GuestRow, guestLabel } from '../everyday/find-guest.ts';
 import { apiParams, guestSpec, note, runTask } from '../everyday/guest-command.ts';
 import { GuestProcess, writerOf } from '../everyday/guest-stream.ts';
-import { inlineParams, type LocalProject, readProject, tarArguments, textParams } from './project.ts';
+import { withValue } from '../operations/launch-application.ts';
+import {
+  inlineParams,
+  type LocalProject,
+  readProject,
+  tarArguments,
+  textParams,
+  withVariables,
+} from './project.ts';
 import { printFailure, readServices, serviceTable, stackPath } from './services.ts';
 
 /** Streams the files into the guest, and returns the parameters that refer to them. */
@@ -54,6 +62,7 @@ export async function applyToStack(session: Session, guest: GuestRow, params: Pa
 const spec = guestSpec('apply', 'one', {
   project: { type: 'string' },
   'env-file': { type: 'array' },
+  env: { type: 'array' },
   preview: { type: 'boolean' },
   yes: { type: 'boolean' },
 });
@@ -62,7 +71,7 @@ export const applyCommand: LocalCommand = {
   spec: { ...spec, args: ['guest', 'project'] },
   inherits: {
     method: 'stacks.apply',
-    except: ['node', 'vmid', 'compose', 'compose-env', 'compose-files', 'upload', 'digest'],
+    except: ['node', 'vmid', 'compose', 'compose-env', 'compose-files', 'upload', 'digest', 'sync', 'resume'],
   },
   description:
     'Applies a changed Compose file or newer images to a stack, after a snapshot. Goes back if a service does not become healthy.',
@@ -70,20 +79,33 @@ export const applyCommand: LocalCommand = {
     guest: { description: 'Name or VMID of a stack, on any node.' },
     project: { description: 'Compose file, or its folder.', default: 'the files in /srv/stack of the guest' },
     'env-file': { description: 'File to use instead of .env.' },
+    env: { description: 'Variable for .env, as NAME=value. It stays in later changes.' },
     preview: { description: 'Only show the differences and warnings.' },
     yes: { description: 'Do not ask if there are warnings.' },
   },
   async run(session, parsed) {
     const { system } = session;
-    const { project: _project, 'env-file': envFiles = [], preview, yes: _yes, ...params } = apiParams(parsed);
+    const {
+      project: _project,
+      'env-file': envFiles = [],
+      env = [],
+      preview,
+      yes: _yes,
+      ...params
+    } = apiParams(parsed);
     const path = singleParam(parsed, 'project');
     if (path === undefined && envFiles.length > 0)
       throw new UsageError('--env-file needs the Compose file too', spec.words);
-    const project = path === undefined ? undefined : await readProject(path, [envFiles].flat());
+    const variables = [env].flat().map((text) => withValue(session, text));
+    const project = path === undefined ? undefined : await readProject(path, [envFiles].flat(), variables);
     const guest = await findGuest(session, singleParam(parsed, 'guest') ?? '');
     // Throws for a guest that is not a running stack, before any file is copied into it.
     await readServices(session, guest);
-    const files = project ? (inlineParams(project) ?? (await uploadProject(session, guest, project))) : {};
+    const envText = withVariables(undefined, variables);
+    const sent = project
+      ? (inlineParams(project) ?? (await uploadProject(session, guest, project)))
+      : envText && { 'compose-env': envText };
+    const files = sent ? { ...sent, sync: '1' } : {};
     const { data } = await session.api.call('POST', `${stackPath(guest)}/preview`, files);
     const { changes, warnings } = data as ResultOf<typeof stackPreview>;
     // The variables are often passwords, which do not belong in the log of a script.

@@ -10,7 +10,7 @@ import { guestLabel } from '../everyday/find-guest.ts';
 import { note, runTask } from '../everyday/guest-command.ts';
 import { withValue } from '../operations/launch-application.ts';
 import { uploadProject } from './apply.ts';
-import { inlineParams, isProjectPath, type LocalProject, readProject, withVariables } from './project.ts';
+import { inlineParams, isProjectPath, type LocalProject, readProject } from './project.ts';
 import { printFailure, readServices, serviceTable, stackPath } from './services.ts';
 
 export interface StackLaunch {
@@ -33,8 +33,9 @@ export async function prepareStackLaunch(
   if (isVm && !isProjectPath(path))
     throw new UsageError('--vm applies only to a Compose file', 'ryokan launch');
   if (!isProjectPath(path)) return undefined;
-  const project = withVariables(
-    await readProject(path, take('env-file')),
+  const project = await readProject(
+    path,
+    take('env-file'),
     take('env').map((text) => withValue(session, text)),
   );
   if (project.paths.length > 0)

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { variablesHeading } from '@ryokan/api/schema/images/stack.ts';
 import { expect, it, onTestFinished } from 'vitest';
 import { inlineParams, readProject, withVariables } from './project.ts';
 
@@ -57,6 +58,5 @@ it('leaves a folder that is too large for a request to the upload', async () => 
 });
 
 it('quotes the variables of the command line for Compose', () => {
-  const project = { folder: '', compose: '', env: 'A=1', paths: [] };
-  expect(withVariables(project, ['B=x="$y"\nz']).env).toBe('A=1\nB="x=\\"\\$y\\"\\nz"\n');
+  expect(withVariables('A=1', ['B=x="$y"\nz'])).toBe(`A=1\n${variablesHeading}\nB="x=\\"\\$y\\"\\nz"\n`);
 });

@@ -3,7 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { decodeText } from '@ryokan/api/decode-text.ts';
-import { composeFileNames, maxComposeFilesLength } from '@ryokan/api/schema/images/stack.ts';
+import {
+  composeFileNames,
+  maxComposeFilesLength,
+  variablesHeading,
+} from '@ryokan/api/schema/images/stack.ts';
 import { LocalError } from '../../errors.ts';
 
 export interface LocalProject {
@@ -31,7 +35,11 @@ export function readText(path: string): string {
 }
 
 /** A folder is copied as a whole. A file may be in a home folder, so only what it refers to is copied with it. */
-export async function readProject(path: string, envFiles: readonly string[] = []): Promise<LocalProject> {
+export async function readProject(
+  path: string,
+  envFiles: readonly string[] = [],
+  variables: readonly string[] = [],
+): Promise<LocalProject> {
   const isWhole = isFolder(path);
   const file = isWhole ? composeFileIn(path) : path;
   if (file === undefined)
@@ -40,7 +48,7 @@ export async function readProject(path: string, envFiles: readonly string[] = []
   const compose = readText(file);
   if (compose.trim() === '') throw new LocalError(`'${file}' is empty`);
   const sources = envFiles.length > 0 ? envFiles : [join(folder, '.env')].filter(existsSync);
-  const env = sources.length > 0 ? sources.map(readText).join('\n') : undefined;
+  const env = withVariables(sources.length > 0 ? sources.map(readText).join('\n') : undefined, variables);
   // As in Compose, only a file with one of the default names has an override file.
   const overrides = composeFileNames.includes(basename(file))
     ? composeFileNames.map((name) => join(folder, name.replace('.', '.override.'))).filter(existsSync)
@@ -124,15 +132,14 @@ export const textParams = ({ compose, env }: LocalProject): Record<string, strin
   ...(env === undefined ? {} : { 'compose-env': env }),
 });
 
-/** Appends variables of the form NAME=value to `.env`, so that Compose reads each value as it is. */
-export function withVariables(project: LocalProject, variables: readonly string[]): LocalProject {
+/** Appends variables of the form NAME=value to the text of `.env`, so that Compose reads each value as it is. */
+export function withVariables(env: string | undefined, variables: readonly string[]): string | undefined {
   const lines = variables.map((text) =>
     text.replace(
       /=(.*)/s,
       (_all, value: string) => `="${value.replace(/[\\"$]/g, '\\$&').replaceAll('\n', '\\n')}"`,
     ),
   );
-  return lines.length === 0
-    ? project
-    : { ...project, env: `${[project.env ?? [], lines].flat().join('\n')}\n` };
+  if (lines.length === 0) return env;
+  return `${env?.replace(/[^\n]$/, '$&\n') ?? ''}${[variablesHeading, ...lines].join('\n')}\n`;
 }

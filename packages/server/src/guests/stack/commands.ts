@@ -2,12 +2,12 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { stackScript } from '@ryokan/api/schema/images/stack.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { deadline } from '../../util/deadline.ts';
+import { type Deadline, deadline } from '../../util/deadline.ts';
 import { printable } from '../../util/text/printable.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import type { GuestServices } from '../core/guest-services.ts';
+import { type GuestFile, putFilesInGuest } from '../exec/files.ts';
 import { type GuestRunOptions, type GuestRunResult, runInGuest } from '../exec/run.ts';
-import { stackUnit } from './layout.ts';
 
 /** A stack on this node, and the signal of the work on it. */
 export interface Stack {
@@ -18,14 +18,25 @@ export interface Stack {
 
 const commandTimeout = deadline(120_000, 'load');
 
+const longCommandTimeout = deadline(6 * 3_600_000, 'fixed');
+const serviceTimeout = deadline(900_000, 'load');
+
+/** For pulls, builds and copies, which can have any size. */
+export const forTransfers = { timeout: longCommandTimeout } as const;
+/** For commands that stop services, each of which can have a grace period. */
+export const forServices = { timeout: serviceTimeout } as const;
+
+/** Each command has a time limit, because the way back cannot be canceled. */
+type ScriptOptions = Omit<GuestRunOptions, 'timeout' | 'signal'> & { readonly timeout?: number | Deadline };
+
 export const isStack = (properties: ConfigProperties): boolean => properties.stack === '1';
 
-/** Also resolves if the script fails. `timeout: undefined` removes the default limit. */
+/** Also resolves if the script fails. */
 export const tryScript = (
   { services, vmid, signal }: Stack,
   script: string,
   args: readonly string[] = [],
-  options: GuestRunOptions = {},
+  options: ScriptOptions = {},
 ): Promise<GuestRunResult> =>
   runInGuest(services, vmid, stackScript(script, args), { timeout: commandTimeout, signal, ...options });
 
@@ -39,6 +50,12 @@ export async function runScript(...call: Parameters<typeof tryScript>): Promise<
   );
 }
 
+export const putFiles = (
+  { services, vmid, signal }: Stack,
+  folder: string,
+  files: readonly GuestFile[],
+): Promise<void> => putFilesInGuest(services, vmid, folder, files, { signal, timeout: commandTimeout });
+
 /** Returns the last lines of an error output, without warnings, progress and the text that Compose quotes from `.env`. */
 export function errorSummary(stderr: string): string {
   const lines = stderr
@@ -50,8 +67,3 @@ export function errorSummary(stderr: string): string {
     );
   return printable(lines.slice(-3).join(' '), 600);
 }
-
-/** Starts the existing containers as a boot does. */
-export const startServicesUndo = 'stack.start-services';
-export const startServices = (stack: Stack): Promise<string> =>
-  runScript(stack, `systemctl restart --no-block ${stackUnit}`);

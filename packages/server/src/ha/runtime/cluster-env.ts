@@ -27,7 +27,7 @@ import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { fenceWritesFor } from '../../guests/due-fences.ts';
-import { readRecord as readUpdateRecord } from '../../guests/image-update-record.ts';
+import { readStackRecord, readRecord as readUpdateRecord } from '../../guests/image-update-record.ts';
 import { every } from '../../host/every.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { markFinalRunsDue } from '../../replication/final-run.ts';
@@ -35,6 +35,7 @@ import { replicaAge } from '../../replication/jobs.ts';
 import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
 import type { Ending, Env, Move, NodeFailure, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
 import { withoutSafeLock } from '../failover-locks.ts';
+import { isShuttingDown } from '../kept-running.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
 import { preflight, startObstacle, type Target } from '../preflight.ts';
@@ -425,11 +426,13 @@ export class ClusterEnv implements Env {
 
   /**
    * The lock of a hibernated VM does not count, because a start resumes the VM. An image update counts, because it
-   * stops and starts the container itself, and an exit of the new program must not use up the retries.
+   * stops and starts the container itself, and an exit of the new program must not use up the retries. So does the
+   * change of a stack, unless it has given way to the node's shutdown.
    */
   isLocked = (sid: Sid): boolean =>
     ![undefined, 'suspended'].includes(lockOf(this.services, vmidOf(sid))) ||
-    readUpdateRecord(this.services.paths, vmidOf(sid)) !== undefined;
+    readUpdateRecord(this.services.paths, vmidOf(sid)) !== undefined ||
+    (readStackRecord(this.services.paths, vmidOf(sid)) !== undefined && !isShuttingDown(this.services.paths));
   begin = (work: Work): void => this.work.begin(work);
   outcome = (id: string): Outcome | undefined => this.work.outcome(id);
 

@@ -5,8 +5,7 @@ import { overlaps, parseNetwork, scopeOf } from '@ryokan/api/ip-address.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { putFilesInGuest } from '../../guests/exec/files.ts';
-import { runScript, type Stack } from '../../guests/stack/commands.ts';
+import { putFiles, runScript, type Stack } from '../../guests/stack/commands.ts';
 import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
@@ -110,7 +109,7 @@ export function mergeSettings(present: Settings, given: Settings, wanted: Settin
 
 /** Does not wait for Docker, which reads the settings itself if the guest is still booting. */
 export async function configureEngine(stack: Stack): Promise<void> {
-  const { services, vmid, signal } = stack;
+  const { services } = stack;
   const givenFile = `${stateFolder}/engine.json`;
   const read = `for file; do [ ! -f "$file" ] || cat "$file"; printf '\\0'; done`;
   const texts = (await runScript(stack, read, [`/${engineSettingsFile}`, givenFile])).split('\0');
@@ -134,7 +133,7 @@ export async function configureEngine(stack: Stack): Promise<void> {
     content,
     mode: content.startsWith('#!') ? 0o755 : 0o644,
   }));
-  await putFilesInGuest(services, vmid, '/', entries, { signal });
+  await putFiles(stack, '/', entries);
   // With live-restore, the containers keep running.
   if (isChanged) await runScript(stack, '! pidof dockerd >/dev/null || systemctl restart docker');
 }

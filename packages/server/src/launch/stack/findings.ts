@@ -107,6 +107,9 @@ function portFindings(project: Project, { usedPorts }: GuestFacts): (Text | fals
   ];
 }
 
+export const keptFinding = (paths: readonly string[]): Text =>
+  msg`[stack.keptInGuest] These have changed in the guest, so your copies are not used: ${listed(paths)}. To replace a file, use 'ryokan cp'.`;
+
 export function findingsOf(project: Project, facts: GuestFacts): Text[] {
   const { unsetVariables, networks = {} } = project;
   const overlapping = Object.values(networks)

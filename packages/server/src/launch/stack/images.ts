@@ -4,7 +4,8 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseImageReference } from '@ryokan/api/schema/images/image-reference.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
-import { errorSummary, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { errorSummary, forTransfers, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { listContainerIds } from '../../guests/stack/layout.ts';
 import { provideImage } from '../../storage/sources/oci/cache.ts';
 import { withImage } from '../../storage/sources/oci/image.ts';
 import { blobPath } from '../../storage/sources/oci/manifest.ts';
@@ -26,6 +27,8 @@ export interface ImageWork {
   readonly staged: Staged;
   /** Also asks for newer images with the same tags. */
   readonly refresh: boolean;
+  /** Leaves the existing tags where they are, until the snapshot exists. */
+  readonly isChange: boolean;
   readonly task: TaskContext;
 }
 
@@ -34,6 +37,8 @@ export interface MovedTag {
   readonly name: string;
   readonly before: string;
   readonly after: string;
+  /** The guest had the new image before this change, so the way back keeps it. */
+  readonly wasPresent: boolean;
 }
 
 interface LocalImage {
@@ -70,28 +75,42 @@ export async function removeReplacedImages(stack: Stack, tags: readonly MovedTag
   if (tags.length > 0) await tryScript(stack, script, [...new Set(tags.map(({ before }) => before))]);
 }
 
-/** Leaves each existing tag on its old image, so that a snapshot has the old state. Returns the tags to move. */
+/** Returns the IDs of the containers' images, by the names that they were created with. */
+async function imagesInUse(stack: Stack): Promise<Map<string, string>> {
+  const script = `${listContainerIds} | xargs -r docker inspect -f '{{.Config.Image}} {{.Image}}'`;
+  const lines = (await runScript(stack, script)).matchAll(/^(\S+) (sha256:[0-9a-f]{64})$/gm);
+  return new Map(lines.map(([, name = '', id = '']) => [name, id]));
+}
+
+/**
+ * Returns the tags whose image differs from the one that has run. A tag may already have moved, by hand or in an
+ * interrupted pull. If this fails, it leaves the tags as they were.
+ */
 export async function provideImages(work: ImageWork): Promise<MovedTag[]> {
-  const { project } = work;
+  const { stack, project } = work;
   const names = [...new Set(project.services.map((service) => imageOf(project, service)))];
-  const before = await localImages(work.stack, names);
-  const restoreTags = async () => {
-    const stack = { ...work.stack, signal: undefined };
-    const moved = [...(await localImages(stack, [...before.keys()]))].flatMap(([name, { id: after }]) => {
-      const old = before.get(name)?.id;
-      return old === undefined || old === after ? [] : { name, before: old, after };
+  const present = await localImages(stack, names);
+  const presentIds = new Map(present.entries().map(([name, { id }]) => [name, id]));
+  const movedFrom = async (guest: Stack, ids: ReadonlyMap<string, string>) =>
+    [...(await localImages(guest, names))].flatMap(([name, { id: after }]) => {
+      const before = ids.get(name) ?? after;
+      return before === after ? [] : { name, before, after, wasPresent: presentIds.get(name) === after };
     });
-    await pointTags(stack, moved, 'before');
-    return moved;
+  const restoreTags = async () => {
+    const cleanup = { ...stack, signal: undefined };
+    await pointTags(cleanup, await movedFrom(cleanup, presentIds), 'before');
   };
   try {
-    await pull(work, before);
+    await pull(work, present);
     await build(work, names);
+    if (!work.isChange) return [];
+    const moved = await movedFrom(stack, new Map([...presentIds, ...(await imagesInUse(stack))]));
+    await restoreTags();
+    return moved;
   } catch (error) {
     await restoreTags().catch(() => {});
     throw error;
   }
-  return before.size === 0 ? [] : restoreTags();
 }
 
 async function pull(work: ImageWork, present: ReadonlyMap<string, LocalImage>): Promise<void> {
@@ -120,7 +139,7 @@ async function pull(work: ImageWork, present: ReadonlyMap<string, LocalImage>): 
     );
     const script = withStagedFiles(staged, 'docker compose --progress plain pull --policy always -- "$@"');
     const names = services.map(({ name }) => name);
-    const options = { timeout: undefined, onOutput: pullProgress(task), maxOutputBytes: 16_384 };
+    const options = { ...forTransfers, onOutput: pullProgress(task), maxOutputBytes: 16_384 };
     const { code, stderr } = await tryScript(stack, script, names, options);
     if (code !== 0 && !isOptional)
       throw new RyokanError(
@@ -189,7 +208,7 @@ async function pullOnNode(work: ImageWork, image: string, present: LocalImage | 
     yield Buffer.concat([header, index, tarPadding(index.length)]);
     yield* createReadStream(path, { highWaterMark: 1024 ** 2 });
   }
-  await runScript(stack, 'docker load --quiet', [], { input: archive(), timeout: undefined });
+  await runScript(stack, 'docker load --quiet', [], { input: archive(), ...forTransfers });
   return true;
 }
 
@@ -212,7 +231,7 @@ async function build(
   ];
   const script = withStagedFiles(staged, 'docker compose --progress plain build "$@" 2>&1');
   const { code, stdout } = await tryScript(stack, script, [...options, '--', ...services], {
-    timeout: undefined,
+    ...forTransfers,
     maxOutputBytes: 4096,
   });
   if (code !== 0) throw new ServiceFailure(msg`[stack.buildFailed] an image could not be built`, stdout);

@@ -9,7 +9,7 @@ import { requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { findLoginAddress, watchGuestAddresses } from '../../guests/network/addresses.ts';
 import { type ConnectionCaller, nodeHostForCaller } from '../../guests/network/connection.ts';
-import { isStack, runScript, type Stack } from '../../guests/stack/commands.ts';
+import { forServices, isStack, runScript, type Stack } from '../../guests/stack/commands.ts';
 import { readStackState } from '../../guests/stack/containers.ts';
 import { checkProject } from './deploy.ts';
 import { nodePortOf } from './ports.ts';
@@ -60,7 +60,7 @@ export function readLogs(
 }
 
 export async function restartService(stack: Stack, service: string): Promise<void> {
-  await runScript(stack, 'docker compose restart --no-deps "$1"', [service], { timeout: undefined });
+  await runScript(stack, 'docker compose restart --no-deps "$1"', [service], forServices);
 }
 
 export async function previewChange(
@@ -70,12 +70,12 @@ export async function previewChange(
 ): Promise<ResultOf<typeof stackPreview>> {
   const { createPatch } = await import('diff');
   const [present, { record }] = await Promise.all([readProjectFiles(stack), readStackState(stack)]);
-  const staged = await stage(stack, files);
+  const staged = await stage(stack, files, present['compose-env']);
   try {
     const { warnings } = await checkProject(stack, caller, staged, record);
     const changes = staged.changed.map((path) => {
       const key = path === staged.composeName ? 'compose' : path === '.env' ? 'compose-env' : undefined;
-      const text = key && files[key];
+      const text = key && staged.texts[key];
       // The time limit keeps two large, unrelated texts from blocking the daemon.
       const patch =
         key &&

@@ -3,11 +3,18 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { GuestCommandTimeout } from '../../guests/exec/run.ts';
-import { errorSummary, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
-import { problemOf, readStackState, type StackContainer } from '../../guests/stack/containers.ts';
+import { errorSummary, forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import {
+  problemOf,
+  readStackState,
+  type StackContainer,
+  type StartRecord,
+  startRecordFile,
+} from '../../guests/stack/containers.ts';
 import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
+import { rememberStartedFiles } from './commit.ts';
 import { externalNames, lastingServices, type Project } from './model.ts';
 
 /** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
@@ -23,7 +30,9 @@ export class ServiceFailure extends RyokanError {
 
   async saveOutput(stack: Stack): Promise<void> {
     // The failure matters more than its details.
-    await tryScript(stack, `cat >${failureFile}`, [], { input: this.#output }).catch(() => {});
+    await tryScript({ ...stack, signal: undefined }, `cat >${failureFile}`, [], {
+      input: this.#output,
+    }).catch(() => {});
   }
 }
 
@@ -37,10 +46,10 @@ export interface Patience {
 const restartGraceMs = 45_000;
 
 /** The unit of the boot may still be waiting for a service. */
+export const endBootUnit = `systemctl kill ${stackUnit} 2>/dev/null || :`;
+
 export const stopServices = (stack: Stack): Promise<string> =>
-  runScript(stack, `systemctl kill ${stackUnit} 2>/dev/null || :; stack-services stop`, [], {
-    timeout: undefined,
-  });
+  runScript(stack, `${endBootUnit}; stack-services stop`, [], forServices);
 
 /** Nobody else can have created these in the guest. */
 async function createExternals(stack: Stack, { networks, volumes }: Project): Promise<void> {
@@ -53,8 +62,15 @@ async function createExternals(stack: Stack, { networks, volumes }: Project): Pr
   }
 }
 
-export const composeUp =
-  'docker compose --progress plain up --detach --remove-orphans --no-build --pull never';
+const asDefined = '--remove-orphans --no-build --pull never';
+export const composeUp = `docker compose --progress plain up --detach ${asDefined}`;
+export const composeCreate = `docker compose --progress plain create ${asDefined}`;
+
+/** Returns true if the containers have the settings and images that the project's present files ask for. */
+export async function containersMatchFiles(stack: Stack): Promise<boolean> {
+  const { code, stdout } = await tryScript(stack, `${composeCreate} --dry-run 2>&1`);
+  return code === 0 && !/Container \S+ +(?:Creating|Recreate|Removing)\b/.test(stdout);
+}
 
 /** Rejects with a ServiceFailure unless all services become healthy. */
 export async function startProject(stack: Stack, project: Project, patience: Patience, task: TaskContext) {
@@ -78,6 +94,15 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
   }
   const timeoutSeconds = Math.max(0, timeout - (performance.now() - began)) / 1000;
   await waitForHealth(stack, lasting, { ...patience, timeoutSeconds }, task);
+}
+
+/** Notes what has become healthy, for the service check and the next change. */
+export async function recordStart(stack: Stack, project: Project, ports: readonly string[]): Promise<void> {
+  const record: StartRecord = { project: project.name, lasting: lastingServices(project), ports: [...ports] };
+  await rememberStartedFiles(stack);
+  await runScript(stack, `cat >${startRecordFile}.new; mv ${startRecordFile}.new ${startRecordFile}`, [], {
+    input: `${JSON.stringify(record)}\n`,
+  });
 }
 
 export async function waitForHealth(

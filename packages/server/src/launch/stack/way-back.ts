@@ -1,16 +1,22 @@
 /** Takes the snapshot before a stack is changed, and returns the stack to it. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { defaultStackWaitSeconds } from '@ryokan/api/methods/guests/stacks.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { expiryMark } from '../../guests/core/snapshots/marks.ts';
-import { rollbackGuest } from '../../guests/core/snapshots/rollback.ts';
+import { assertCanRollBack, rollbackGuest } from '../../guests/core/snapshots/rollback.ts';
 import { assertCanSnapshot, takeSnapshot } from '../../guests/core/snapshots/snapshot.ts';
 import { loadGuest, withLockedGuest } from '../../guests/guest.ts';
-import { runScript, type Stack } from '../../guests/stack/commands.ts';
+import type { StackRecord } from '../../guests/image-update-record.ts';
+import { forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { stackUnit } from '../../guests/stack/layout.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { retryWhile } from '../../util/wait-until.ts';
-import { restorePointName } from '../lxc/image-update/restore-point.ts';
+import { restorePointName } from '../update/steps.ts';
+import { revertFiles } from './commit.ts';
 import { bootTimeout, waitForEngine } from './engine.ts';
+import { pointTags, removeReplacedImages } from './images.ts';
+import { composeCreate, stopServices, waitForHealth } from './start.ts';
 
 /** On a folder, each snapshot is a full copy, so they must not pile up. */
 const snapshotLifetime = '7d';
@@ -35,21 +41,58 @@ export async function snapshotStack(
   task: TaskContext,
 ): Promise<void> {
   const request = { name, mark: expiryMark(snapshotLifetime), isReserved: true };
-  await takeSnapshot(services, loadGuest(services, vmid).driver, vmid, request, task.nested?.() ?? task);
+  await takeSnapshot(services, loadGuest(services, vmid).driver, vmid, request, task);
 }
 
-/** The discarded state goes to the trash, because it may have what users wrote to the new version. */
-export async function rollBackStack(stack: Stack, snapshot: string, task: TaskContext): Promise<void> {
+/** Returns true if the guest had to be started. */
+export async function ensureRunning(stack: Stack, task: TaskContext): Promise<boolean> {
   const { services, vmid } = stack;
+  const wasOff = !loadGuest(services, vmid).isRunning();
+  if (wasOff) {
+    await withLockedGuest(services, vmid, task, async (guest) => {
+      if (!guest.isRunning()) await guest.start();
+    });
+    task.keep();
+  }
+  await waitForCommands(stack);
+  await waitForEngine(stack);
+  return wasOff;
+}
+
+/** Leaves the guest stopped. The discarded state goes to the trash, because it may have what users wrote to the new version. */
+async function rollBack({ services, vmid }: Stack, snapshot: string, task: TaskContext): Promise<void> {
+  const { driver } = loadGuest(services, vmid);
+  task.log(msg`[application.goesBack] going back to '${snapshot}'`);
+  // A rollback that would be refused must not cost the guest's uptime.
+  await assertCanRollBack(services, driver, vmid, snapshot);
   holdRunningShare(services, vmid, { wasRunning: true });
   await withLockedGuest(services, vmid, task, async (guest) => {
     if (guest.isRunning()) await guest.shutdown({ forceStop: true });
   });
-  await rollbackGuest(services, loadGuest(services, vmid).driver, vmid, snapshot, task);
-  await withLockedGuest(services, vmid, task, (guest) => guest.start());
-  task.keep();
-  await waitForCommands(stack);
-  await waitForEngine(stack);
+  await rollbackGuest(services, driver, vmid, snapshot, task);
+}
+
+/** Returns the files, the images and, with a snapshot, the data to their previous state. Idempotent. */
+export async function revertChange(stack: Stack, record: StackRecord, task: TaskContext): Promise<void> {
+  if (record.snapshot) return rollBack(stack, record.snapshot, task);
+  await ensureRunning(stack, task);
+  await stopServices(stack);
+  await revertFiles(stack);
+  await pointTags(stack, record.tags, 'before');
+  await (record.wasHealthy ? runScript : tryScript)(stack, composeCreate, [], forServices);
+}
+
+/** Starts the existing containers as a boot does. */
+export async function restartPrevious(stack: Stack, record: StackRecord, task: TaskContext): Promise<void> {
+  if (!(await ensureRunning(stack, task)))
+    await runScript(stack, `systemctl restart ${stackUnit}`, [], forServices);
+  const unused = record.tags.flatMap((tag) => (tag.wasPresent ? [] : { ...tag, before: tag.after }));
+  await removeReplacedImages(stack, unused);
+  if (!record.wasHealthy) return;
+  // The unit has no process left once it has started all services.
+  const script = `until [ "$(systemctl show --value -p MainPID ${stackUnit})" = 0 ]; do sleep 0.3; done`;
+  await runScript(stack, script, [], forServices);
+  await waitForHealth(stack, undefined, { timeoutSeconds: defaultStackWaitSeconds, settleSeconds: 0 }, task);
 }
 
 /** Waits until the agent of a booting VM responds. A container accepts commands at once. */

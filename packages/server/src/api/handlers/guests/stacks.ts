@@ -24,9 +24,12 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 import { registryClient } from '../../policy/url-policy.ts';
 
 export function stackHandlers(table: HandlerTable, services: Services): void {
-  const openAsRoot = (vmid: number, call: Call) => {
+  const authorizeRoot = (vmid: number, call: Call) => {
     if (guestOwner(services.store, vmid)?.type === 'qemu')
       call.authorize(`/vms/${vmid}`, ['VM.GuestAgent.Unrestricted']);
+  };
+  const openAsRoot = (vmid: number, call: Call) => {
+    authorizeRoot(vmid, call);
     return requireStack(services, vmid, call.signal);
   };
   table.on(stackStatus, async ({ vmid }, call) => ({
@@ -49,12 +52,16 @@ export function stackHandlers(table: HandlerTable, services: Services): void {
       const { vmid } = params;
       const snapshot = params.snapshot !== false && !onlyForwards(params);
       if (snapshot) call.authorize(`/vms/${vmid}`, ['VM.Snapshot']);
+      // An interrupted change may have left the guest stopped.
+      if (params.resume) return authorizeRoot(vmid, call);
       const stack = openAsRoot(vmid, call);
       if (snapshot) await planSnapshot(stack);
     },
     plan: ({ vmid }) =>
       void skipInDryRun(`pulls images, and stops, changes and starts the services of stack ${vmid}`),
-    run: (params, task) =>
-      deploy(requireStack(services, params.vmid, task.signal), registryClient(services, task), params, task),
+    run({ vmid, ...request }, task) {
+      const stack = request.resume ? { services, vmid } : requireStack(services, vmid);
+      return deploy(stack, registryClient(services, task), request, task);
+    },
   });
 }

@@ -26,8 +26,8 @@ import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { parseVolume, volumeKind } from '../../../guests/lxc/volumes/volume-value.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
-import { unusedName } from '../../../util/text/unused-name.ts';
 import type { LaunchTask } from '../../steps.ts';
+import { restorePointName } from '../../update/steps.ts';
 
 export type UpdateServices = GuestServices & Pick<BackupServices, 'access'>;
 
@@ -39,14 +39,20 @@ export const propertiesOf = (services: GuestServices, vmid: number): ConfigPrope
   loadLocalGuest(services, 'lxc', vmid).config.properties;
 
 /** Returns the mount points that the program can write to. */
-export const writableMounts = (properties: ConfigProperties) =>
+const writableMounts = (properties: ConfigProperties) =>
   lxcMountKeys.flatMap((key) => {
     const value = properties[key] === undefined ? undefined : parseVolume(key, properties[key]);
     return value && !value.ro ? [{ key, value }] : [];
   });
 
-export const isBackedUp = ({ value }: ReturnType<typeof writableMounts>[number]): boolean =>
+const isBackedUp = ({ value }: ReturnType<typeof writableMounts>[number]): boolean =>
   volumeKind(value) === 'volume' && value.backup !== false;
+
+/** Returns the volumes that `goBack` copies or restores. */
+export const mountsToCopy = (properties: ConfigProperties, usesBackup: boolean, keepsData: boolean) =>
+  writableMounts(properties)
+    .filter((mount) => (usesBackup ? isBackedUp(mount) : keepsData))
+    .flatMap(({ key, value }) => (volumeKind(value) === 'volume' ? [{ key, volid: value.volume }] : []));
 
 /** Returns the parameters of the backup, or undefined if a snapshot is taken instead. */
 export async function plannedBackup(
@@ -72,12 +78,6 @@ export async function plannedBackup(
     if (error instanceof RyokanError && error.code === 'unsupported') return backup();
     throw error;
   }
-}
-
-/** Returns an unused snapshot name with the current time. Two updates can fall into the same second. */
-export function restorePointName(snapshots: object, now = new Date()): string {
-  const base = `before-update-${now.toISOString().replace(/\D/g, '').slice(0, 14)}`;
-  return unusedName(base, (name) => name in snapshots);
 }
 
 /** The container must be stopped. */

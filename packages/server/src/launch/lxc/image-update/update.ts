@@ -17,10 +17,8 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { withNodeBackupLock } from '../../../backup/take/node-lock.ts';
 import { settleCopyUndo } from '../../../guests/core/copy/undo-names.ts';
 import { addUnused, dropVolume, moveToVolume } from '../../../guests/core/copy/volume-switch.ts';
-import { guestLock } from '../../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
-import { assertGuestUnlocked, guestOwner, updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
-import { identityOf } from '../../../guests/core/identity.ts';
+import { assertGuestUnlocked, updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import { handleGuestExit } from '../../../guests/core/on-exit.ts';
 import { endOutage, recordOutage } from '../../../guests/core/outages.ts';
 import { removeDroppedVolumes } from '../../../guests/core/owned-volumes.ts';
@@ -47,18 +45,20 @@ import { replicationJobs } from '../../../replication/jobs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { LaunchTask } from '../../steps.ts';
-import { GoBackSpace } from './go-back-space.ts';
+import { GoBackSpace } from '../../update/go-back-space.ts';
+import { isRecordCurrent, isTemporary, recordedGuest, reserved, uncancelable } from '../../update/steps.ts';
+import { untilShutdown } from '../../update/until-shutdown.ts';
 import { judgeNewProgram, observeOldProgram } from './judge.ts';
 import {
   goBack,
   imageOptions,
+  mountsToCopy,
   plannedBackup,
   propertiesOf,
   takeRestorePoint,
   type UpdateServices,
   withImageOptions,
 } from './restore-point.ts';
-import { untilShutdown } from './until-shutdown.ts';
 
 const rules = lxcDriver.config;
 
@@ -101,17 +101,6 @@ const locked = <T>(
   work: (guest: LockedGuest) => Promise<T>,
 ) => withLockedGuest(services, { type: 'lxc', vmid }, task, work);
 
-/** Other operations on the container wait until `work` has ended. */
-const reserved = (
-  services: GuestServices,
-  vmid: number,
-  { signal }: TaskContext,
-  work: () => Promise<void>,
-) => guestLock(services, 'lxc', vmid, { signal, reserves: true }, work);
-
-/** Canceling the task ends the update, and must not also cancel the way back. */
-const uncancelable = (task: TaskContext): TaskContext => ({ ...task, signal: new AbortController().signal });
-
 export async function updateImage(
   services: UpdateServices,
   request: UpdateRequest,
@@ -133,7 +122,9 @@ function updateReserved(
 ): Promise<void> {
   const { vmid } = request;
   return reserved(services, vmid, task, async () => {
-    const space = new GoBackSpace(services, request);
+    const space = new GoBackSpace(services, request, (usesBackup) =>
+      mountsToCopy(propertiesOf(services, vmid), usesBackup, request.keepsData),
+    );
     const staged = await untilShutdown(request, task, (staging) =>
       locked(services, vmid, staging, () => stage(services, request, space, staging)),
     );
@@ -161,13 +152,6 @@ export function resumeImageUpdate(services: GuestServices, vmid: number, task: T
     task.log(msg`[application.resumesUpdate] completing the interrupted image update of CT ${vmid}`);
     await settle(services, record, task);
   });
-}
-
-/** False if the container has left the node or has been replaced. */
-export function isRecordCurrent(services: GuestServices, { vmid, uid }: UpdateRecord): boolean {
-  const owner = guestOwner(services.store, vmid);
-  if (owner?.type !== 'lxc' || owner.node !== services.settings.node) return false;
-  return uid === undefined || uid === identityOf(propertiesOf(services, vmid)).uid;
 }
 
 const ownerOf = (services: GuestServices, vmid: number) => ({
@@ -204,10 +188,8 @@ async function stage(
   const carried = { volid, bytes: await checkCarryOver(carryOverOf(services, request, volid), task) };
   await space.reserveOnStorages(backup !== undefined, { carried });
   await space.reserveInQuota(backup !== undefined);
-  const { uid } = identityOf(properties);
-  const record = await saveRecord(services.paths, {
-    vmid,
-    ...(uid === undefined ? {} : { uid }),
+  const record: UpdateRecord = await saveRecord(services.paths, {
+    ...recordedGuest(services, vmid),
     wasRunning,
     wasRestarting,
     waitSeconds,
@@ -238,7 +220,7 @@ async function switchRoot(
     await configForStart(services, vmid, {}, task);
   });
   const restorePoint = await takeRestorePoint(services, vmid, backupStorage, task);
-  let record = await saveRecord(services.paths, { ...staged.record, ...restorePoint });
+  let record: UpdateRecord = await saveRecord(services.paths, { ...staged.record, ...restorePoint });
   const check = imageSource(previous).check && source.reference ? { check: true } : {};
   const origin = formatPropertyString(ociImageFields, { ...source, ...check });
   const options = { 'oci-config': staged.settings, ...(origin === '' ? {} : { 'oci-image': origin }) };
@@ -325,8 +307,7 @@ async function tryNewProgram(
   try {
     return await locked(services, vmid, task, watch);
   } catch (error) {
-    // These errors say nothing about the program. The record stays, so the update is resumed later.
-    if (error instanceof RyokanError && ['unavailable', 'locked'].includes(error.code)) throw error;
+    if (isTemporary(error)) throw error;
     await task.rollBack();
     return textOf(error);
   }
@@ -349,7 +330,7 @@ async function returnToPrevious(
     });
     await goBack(services, record, task);
   } catch (cause) {
-    if (cause instanceof RyokanError && ['unavailable', 'locked'].includes(cause.code)) throw cause;
+    if (isTemporary(cause)) throw cause;
     // Repeating this unattended could discard data that the user has since let the new program write.
     removeRecord(services.paths, vmid);
     const text = msg`[application.notGoneBack] the update of CT ${vmid} failed (${failure}), and so did going back: ${textOf(cause)}. Its previous state is in '${snapshot ?? backup}'. Roll back to it or restore it`;

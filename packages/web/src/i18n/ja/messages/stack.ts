@@ -58,6 +58,18 @@ export const stack = {
   'stack.previousState': '変更前の状態はスナップショット {0} に 7 日間保持されます',
   'stack.notGoneBack':
     'スタック {0} の変更に失敗し ({1})、元に戻すこともできませんでした: {2} ゲストのスナップショットと「ryokan logs {3}」を確認してください。',
+  'stack.keptInGuest':
+    '次の項目はゲスト内で変更されているため、手元のコピーは使用されません: {0}。ファイルを置き換えるには「ryokan cp」を使ってください。',
+  'stack.editsAside':
+    'ゲスト内で編集されたファイルも、変更に失敗すると元に戻ります。編集内容は {0} に残ります: {1}',
+  'stack.resumesChange': '途中で止まったスタック {0} の変更を再開します',
+  'stack.postponed':
+    'ノードがシャットダウン中のため、スタック {0} の変更は途中で止まりました。ノードの次回の起動後に、変更を完了するか元に戻します。',
+  'stack.tooLateToGoBack':
+    'スナップショット {0} の作成から 1 日以上経過しているため、自動ではロールバックしません。',
+  'stack.forwardLater':
+    '新しいポートはまだ転送されていません。「ryokan apply {0} --forward」を実行してください。',
+  'stack.interrupted': '変更が途中で止まりました。',
   'stack.healthy': 'すべてのサービスが起動しました',
   'stack.notStack':
     'ゲスト {0} はスタックではありません。「ryokan launch ./compose.yaml NAME」で作成してください。',

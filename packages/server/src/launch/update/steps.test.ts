@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { restorePointName } from './restore-point.ts';
+import { restorePointName } from './steps.ts';
 
 test('gives updates within one second different snapshot names', () => {
   const now = new Date('2027-01-04T13:06:03Z');

@@ -1,19 +1,17 @@
-/** Reserves the volumes that `goBack` creates, on their storages and in the quota of the container's pool. */
+/** Reserves the volumes that going back from an update creates, on their storages and in the quota of the guest's pool. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { assertSpaceForCopies, planCopy, spaceForCopy } from '../../../guests/core/copy/volume-copy.ts';
-import type { GuestDisk } from '../../../guests/core/driver.ts';
-import type { GuestServices } from '../../../guests/core/guest-services.ts';
-import { reserveDiskSpace } from '../../../guests/core/quota/reserve.ts';
-import { keepReservation } from '../../../guests/core/quota/restart.ts';
-import { copiedDisks } from '../../../guests/core/snapshots/copy-space.ts';
-import { snapshotDisks } from '../../../guests/core/snapshots/operations.ts';
-import type { UpdateRecord } from '../../../guests/image-update-record.ts';
-import { lxcDriver } from '../../../guests/lxc/driver.ts';
-import { volumeKind } from '../../../guests/lxc/volumes/volume-value.ts';
-import { isBackedUp, propertiesOf, writableMounts } from './restore-point.ts';
+import { assertSpaceForCopies, planCopy, spaceForCopy } from '../../guests/core/copy/volume-copy.ts';
+import type { GuestDisk } from '../../guests/core/driver.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { reserveDiskSpace } from '../../guests/core/quota/reserve.ts';
+import { keepReservation } from '../../guests/core/quota/restart.ts';
+import { copiedDisks } from '../../guests/core/snapshots/copy-space.ts';
+import { snapshotDisks } from '../../guests/core/snapshots/operations.ts';
+import { loadGuest } from '../../guests/guest.ts';
+import type { UpdateRecord } from '../../guests/image-update-record.ts';
 
 interface StorageNeeds {
   readonly hasRestorePoint?: boolean;
@@ -29,6 +27,8 @@ export class GoBackSpace {
   constructor(
     private readonly services: GuestServices,
     private readonly update: Pick<UpdateRecord, 'vmid' | 'keepsData'>,
+    /** Returns the volumes of which going back keeps or restores a copy. */
+    private readonly mountsToCopy: (usesBackup: boolean) => GuestDisk[] = () => [],
   ) {}
 
   /** Throws if the storages lack the space, also for a snapshot that is still due. Replaces the reservations of an earlier call. */
@@ -39,7 +39,8 @@ export class GoBackSpace {
     const { services } = this;
     const { vmid } = this.update;
     const disks = this.mountsToCopy(usesBackup);
-    const all = snapshotDisks(lxcDriver, propertiesOf(services, vmid));
+    const { driver, config } = loadGuest(services, vmid);
+    const all = snapshotDisks(driver, config.properties);
     // A backup can only be restored as a whole.
     if (usesBackup && disks.length > 0) disks.push(...all.filter(({ key }) => key === 'rootfs'));
     // Where a snapshot is a copy, a rollback makes another one.
@@ -47,7 +48,7 @@ export class GoBackSpace {
       ? []
       : (await copiedDisks(services, all)).filter(({ copyBytes }) => copyBytes > 0);
     disks.push(...copied, ...(hasRestorePoint ? [] : copied));
-    const plans = await Promise.all(disks.map((disk) => planCopy(services, lxcDriver, disk, {})));
+    const plans = await Promise.all(disks.map((disk) => planCopy(services, driver, disk, {})));
     const earlier = this.storageReservations.splice(0);
     for (const plan of plans) {
       const end = services.storage.reservations?.reserve(plan.storage, await spaceForCopy(services, plan));
@@ -60,7 +61,7 @@ export class GoBackSpace {
     await assertSpaceForCopies(services, plans, extra).catch((cause: unknown) => {
       throw new RyokanError(
         'no-space',
-        msg`[application.noSpaceToGoBack] CT ${vmid} was not updated, because a failed update could not go back: ${textOf(cause)}. Free some space, or move a volume to another storage`,
+        msg`[application.noSpaceToGoBack] guest ${vmid} was not updated, because a failed update could not go back: ${textOf(cause)}. Free some space, or move a volume to another storage`,
         { cause },
       );
     });
@@ -90,11 +91,5 @@ export class GoBackSpace {
   release(): void {
     for (const end of this.storageReservations.splice(0)) end();
     this.endQuotaReservation();
-  }
-
-  private mountsToCopy(usesBackup: boolean): GuestDisk[] {
-    return writableMounts(propertiesOf(this.services, this.update.vmid))
-      .filter((mount) => (usesBackup ? isBackedUp(mount) : this.update.keepsData))
-      .flatMap(({ key, value }) => (volumeKind(value) === 'volume' ? [{ key, volid: value.volume }] : []));
   }
 }

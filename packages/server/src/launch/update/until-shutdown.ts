@@ -1,8 +1,8 @@
-/** The node's shutdown waits for a reserved container, so an update gives way as long as it has changed nothing. */
+/** The node's shutdown waits for a reserved guest, so an update gives way wherever it can be repeated or resumed. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { every } from '../../../host/every.ts';
-import type { TaskContext } from '../../../tasks/task.ts';
+import { every } from '../../host/every.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 
 /** Aborts `work`, which may be waiting for free space, once the node begins to shut down. */
 export async function untilShutdown<T>(
@@ -12,7 +12,7 @@ export async function untilShutdown<T>(
 ): Promise<T> {
   const refusal = new RyokanError(
     'state',
-    msg`[application.nodeShutsDown] CT ${vmid} was not updated, because the node is shutting down. Repeat the update afterwards`,
+    msg`[application.nodeShutsDown] guest ${vmid} was not updated, because the node is shutting down. Repeat the update afterwards`,
   );
   if (hasShutdownBegun()) throw refusal;
   const shutdown = new AbortController();

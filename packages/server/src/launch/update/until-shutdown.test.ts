@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it } from 'vitest';
-import type { TaskContext } from '../../../tasks/task.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import { untilShutdown } from './until-shutdown.ts';
 
 it('ends an update that is still waiting when the node begins to shut down', async () => {

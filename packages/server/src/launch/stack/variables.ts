@@ -1,0 +1,25 @@
+/** Keeps the variables of `--env` when the user's own `.env` replaces the one in the guest. */
+import { variablesHeading } from '@ryokan/api/schema/images/stack.ts';
+
+const nameOf = (line: string): string => /^\s*(?:export\s+)?([\w.-]+)\s*=/.exec(line)?.[1] ?? '';
+
+/** Returns the last line for each variable. */
+const byName = (text: string) => new Map(text.split(/\r?\n/).map((line) => [nameOf(line), line]));
+
+function split(text: string): { file: string; added: string } {
+  const [file = '', ...added] = text.split(variablesHeading);
+  return { file, added: added.join('') };
+}
+
+/** A variable of `--env` stays until it is set again, with `--env` or by a changed line of the user's file. */
+export function withAddedVariables(presentText: string, sentText: string): string {
+  const [present, sent] = [split(presentText), split(sentText)];
+  const file = sentText.startsWith(variablesHeading) ? present.file : sent.file;
+  const [before, after, renewed] = [byName(present.file), byName(file), byName(sent.added)];
+  const isReplaced = (name: string) =>
+    name !== '' && (renewed.has(name) || (after.has(name) && after.get(name) !== before.get(name)));
+  const kept = present.added.split('\n').filter((line) => !isReplaced(nameOf(line)));
+  const lines = [...kept, ...sent.added.split('\n')].filter((line) => line.trim() !== '');
+  if (lines.length === 0) return file;
+  return `${file.replace(/[^\n]$/, '$&\n')}${variablesHeading}\n${lines.join('\n')}\n`;
+}
