@@ -51,19 +51,14 @@ export async function writeMbrDisk(
 
 /** Copies `source` into `target` at `offset`. Zero blocks are skipped to keep the target sparse. */
 async function copyInto(source: string, target: string, offset: number): Promise<void> {
-  const from = await open(source, 'r');
-  const to = await open(target, 'r+');
-  try {
-    const block = Buffer.alloc(mebibyte);
-    for (let position = 0; ;) {
-      const { bytesRead } = await from.read(block, 0, block.length, position);
-      if (bytesRead === 0) return;
-      const part = block.subarray(0, bytesRead);
-      if (!isAllZeros(part)) await to.write(part, 0, bytesRead, offset + position);
-      position += bytesRead;
-    }
-  } finally {
-    await from.close();
-    await to.close();
+  await using from = await open(source, 'r');
+  await using to = await open(target, 'r+');
+  const block = Buffer.alloc(mebibyte);
+  for (let position = 0; ;) {
+    const { bytesRead } = await from.read(block, 0, block.length, position);
+    if (bytesRead === 0) return;
+    const part = block.subarray(0, bytesRead);
+    if (!isAllZeros(part)) await to.write(part, 0, bytesRead, offset + position);
+    position += bytesRead;
   }
 }
