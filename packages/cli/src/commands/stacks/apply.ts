@@ -1,6 +1,4 @@
 /** `ryokan apply` changes the project of a stack. */
-import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { stackPreview } from '@ryokan/api/methods/guests/stacks.ts';
@@ -32,6 +30,10 @@ export async function uploadProject(
   project: LocalProject,
 ): Promise<ParamValues> {
   note(session, `Copying ${project.folder} to ${guestLabel(guest)}`);
+  const [{ spawn }, { randomBytes }] = await Promise.all([
+    import('node:child_process'),
+    import('node:crypto'),
+  ]);
   const upload = randomBytes(8).toString('hex');
   const script = 'mkdir -p "$1" && tar -x --numeric-owner -C "$1" || { rm -rf "$1"; exit 1; }';
   const command = await GuestProcess.start(session, guest, [

@@ -1,5 +1,4 @@
 /** Finds the files of a Compose project on this machine, and packs them for a stack. Only the guest interprets them. */
-import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { decodeText } from '@ryokan/api/decode-text.ts';
@@ -120,6 +119,7 @@ export function tarArguments({ folder, paths }: LocalProject): string[] {
 export function inlineParams(project: LocalProject): Record<string, string> | undefined {
   if (project.paths.length === 0) return textParams(project);
   const maxBuffer = (maxComposeFilesLength / 4) * 3;
+  const { spawnSync } = process.getBuiltinModule('node:child_process');
   const { stdout, stderr, status, error } = spawnSync('tar', ['-z', ...tarArguments(project)], { maxBuffer });
   if (stdout?.length > maxBuffer) return undefined;
   if (status !== 0)

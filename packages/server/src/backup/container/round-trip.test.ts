@@ -166,7 +166,7 @@ test.each(['truncated', 'overwritten', 'wrong CRC'])(
     const backup = join(folder, 'a.tar');
     fs.writeFileSync(backup, damage === 'truncated' ? bytes.subarray(0, 1024) : bytes);
     await expect(containerFiles.list(folder, { backup, place: '', signal })).rejects.toThrow(
-      /cannot be read/,
+      damage === 'wrong CRC' ? /is damaged .*crc error/ : /cannot be read/,
     );
   },
 );
