@@ -11,10 +11,12 @@ import { transfer } from './transfer.ts';
 /**
  * An existing file is overwritten only once all data has arrived and a copy of the old content exists, from which a
  * failed write is reverted. It is not renamed over, so it keeps its owner, mode and links, and can be a mount point.
+ * stat is preferred for the size, because the wc of BusyBox reads the whole file.
  */
 const writeScript = `
 umask 077; trap 'exit 1' TERM
-receive() { cat >"$1" && { [ "$(wc -c <"$1")" -ge "$2" ] || { echo 'data is missing' >&2; false; }; }; }
+size() { stat -L -c %s "$1" 2>/dev/null || wc -c <"$1"; }
+receive() { cat >"$1" && { [ "$(size "$1")" -ge "$2" ] || { echo 'data is missing' >&2; false; }; }; }
 if [ ! -e "$1" ]; then
   trap '[ -L "$1" ] || rm -f "$1"' EXIT
   receive "$1" "$3" || exit
