@@ -68,7 +68,11 @@ export async function exec({ note }: BenchContext): Promise<Measured[]> {
     await lab.create(100, { rootfs: `local:${Math.ceil(largeMib / 1024) + 2}`, memory: 4096, start: 1 });
     const ryokan = `RYOKAN_DATA=${lab.node.dataDir} ${ryokanProgram(projectRoot)}`;
     const attach = `${lab.node.prefix.join(' ')} lxc-attach -n 100 -P ${lab.node.dataDir}/run/lxc --clear-env --`;
-    const { ours, raw } = await compare(execRounds, `${ryokan} exec box100 -- true`, `${attach} true`);
+    const { ours, raw } = await compare(
+      execRounds,
+      `${ryokan} exec box100 -- busybox true`,
+      `${attach} busybox true`,
+    );
     const figures: Measured[] = [{ name: 'exec / lxc-attach', ...overhead(ours, raw, maxOverheadMs) }];
     await writeSamples(lab.folder);
     const back = join(lab.folder, 'back');
@@ -85,13 +89,13 @@ export async function exec({ note }: BenchContext): Promise<Measured[]> {
       const into = await compare(
         copyRounds,
         `${ryokan} cp -r ${lab.folder}/${path} box100:/in`,
-        `tar -cf - -C ${lab.folder}/${name} . | ${attach} tar -xof - -C /in`,
+        `tar -cf - -C ${lab.folder}/${name} . | ${attach} busybox tar -xof - -C /in`,
         emptyGuest,
       );
       const outOf = await compare(
         copyRounds,
         `${ryokan} cp -r box100:/in${name === 'large' ? '/file' : ''} ${back}`,
-        `${attach} tar -cf - -C /in . | tar -xof - -C ${back}`,
+        `${attach} busybox tar -cf - -C /in . | tar -xof - -C ${back}`,
         emptyNode,
       );
       figures.push(
