@@ -80,7 +80,7 @@ export function normalizeSshKeysOption(encoded: string): string {
     throw new ParameterError({ sshkeys: msg`[sshKeys.encoding] the keys are not URL-encoded UTF-8` });
   }
   const keys = requireSshKeys('sshkeys', text).join('\n');
-  return text.replace(/\n+$/, '') === keys ? encoded : encodeURIComponent(keys);
+  return text.replace(/(?<!\n)\n+$/, '') === keys ? encoded : encodeURIComponent(keys);
 }
 
 /** The sshd(8) key format: `[options] type base64 [comment]`. */

@@ -12,7 +12,7 @@ import { resignationAdvice, resignationText } from '../resignation/texts.ts';
 
 /** Returns `vm:100 (web-1)`. */
 export const sidWithName = (store: ConfigStore, sid: string): string =>
-  sid.replace(/\d+$/, (vmid) => vmidWithName(store, Number(vmid)));
+  sid.replace(/(?<!\d)\d+$/, (vmid) => vmidWithName(store, Number(vmid)));
 
 export function failureEvent(
   { node, services, resignation }: NodeFailure,

@@ -28,7 +28,9 @@ export const bootTimeout = deadline(600_000, 'cpu');
 
 /** Returns the networks that the node or its guests use. */
 export async function localNetworks({ store }: GuestServices): Promise<string[]> {
-  const servers = readTextIfPresent('/etc/resolv.conf')?.match(/(?<=^nameserver\s+)\S+/gm) ?? [];
+  const servers = [...(readTextIfPresent('/etc/resolv.conf') ?? '').matchAll(/^nameserver[ \t]+(\S+)/gm)].map(
+    ([, server = '']) => server,
+  );
   const subnets = readRunningOrPending(store).subnets.map(({ cidr }) => cidr);
   // A VPN replaces the default route with two halves.
   const routed = (await routes()).map(({ destination }) => destination).filter((to) => !/\/[0-7]$/.test(to));
@@ -56,8 +58,8 @@ export function proxyForGuests({ store }: GuestServices): string | undefined {
 export function hubMirrorsIn(text: string): { location: string; isInsecure: boolean }[] {
   const field = (table: string, key: string) =>
     new RegExp(`^\\s*${key}\\s*=\\s*["']?([^"'\\s#]+)`, 'm').exec(table)?.[1];
-  return text.split(/^\s*\[\[registry\]\]/m).flatMap((entry) => {
-    const [own = '', ...mirrors] = entry.split(/^\s*\[\[registry\.mirror\]\]/m);
+  return text.split(/^[ \t]*\[\[registry\]\]/m).flatMap((entry) => {
+    const [own = '', ...mirrors] = entry.split(/^[ \t]*\[\[registry\.mirror\]\]/m);
     if ((field(own, 'prefix') ?? field(own, 'location')) !== 'docker.io') return [];
     return [...mirrors, own].flatMap((table) => {
       const location = field(table, 'location') ?? 'docker.io';

@@ -63,7 +63,7 @@ function destinationOf(source: string, target: string, isFolder: boolean): strin
     throw new LocalError(`'${target}' is not a regular file. Use 'ryokan exec NAME -- cat FILE' instead`);
   const folder = target.endsWith('/') && !isFolder ? target : dirname(target);
   if (!existsSync(folder)) throw new LocalError(`the folder '${folder}' does not exist. Create it first`);
-  return target.replace(/\/+$/, '');
+  return target.replace(/(?<!\/)\/+$/, '');
 }
 
 /** `source` is an absolute path. As with cp, the copy goes into `target` if that is a folder. */

@@ -56,7 +56,7 @@ export async function copyToGuest(
   if (isFolder ? kind === 'file' : kind !== 'folder' && target.endsWith('/'))
     throw new ApiError(500, `'${target}' is not a folder in ${guestLabel(guest)}`);
   const name = basename(source) === '..' ? '.' : basename(source);
-  const path = kind === 'folder' ? `${target.replace(/\/+$/, '')}${posix.sep}${name}` : target;
+  const path = kind === 'folder' ? `${target.replace(/(?<!\/)\/+$/, '')}${posix.sep}${name}` : target;
   const common = { session, guest, options, direction: 'to-guest' } as const;
   if (!isFolder) {
     // Files such as those in /sys report more bytes than they have.

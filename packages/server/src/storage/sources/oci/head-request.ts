@@ -25,7 +25,7 @@ const manifestTypes = [
 function hasRegistryRules(): boolean {
   const main = '/etc/containers/registries.conf';
   const files = [main, ...readDirOrEmpty(`${main}.d`).map((name) => join(`${main}.d`, name))];
-  return files.some((path) => /^\s*\[\[registry\b/m.test(readTextIfPresent(path) ?? ''));
+  return files.some((path) => /^[ \t]*\[\[registry\b/m.test(readTextIfPresent(path) ?? ''));
 }
 
 type Send = (url: string, request: Pick<EgressRequest, 'method' | 'headers'>) => Promise<EgressResponse>;
