@@ -10,6 +10,7 @@ import { existsSync } from 'node:fs';
 import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { makeIfupdown2Runnable } from '@ryokan/admin/lab/lab-network.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset, testCacheDir } from '../images/asset-cache.ts';
 import { type ApiSession, logIn } from '../node/api-session.ts';
@@ -89,7 +90,7 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
   const versions = [...stdout.matchAll(/^Version: (.*)$/gm)].map(([, version]) => version);
   return cachedAsset(testCacheDir(), {
     name: names[0] ?? '',
-    inputs: { revision: 2, names, versions },
+    inputs: { revision: 3, names, versions },
     async build(directory) {
       await run('apt-get', ['download', ...names], { cwd: directory, timeout: 120_000 });
       for (const name of (await readdir(directory)).filter((file) => file.endsWith('.deb')))
@@ -97,8 +98,7 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
       // On an installed system, these directories are symlinks into /usr.
       for (const name of ['bin', 'sbin', 'lib'].filter((dir) => existsSync(join(directory, dir))))
         await cp(join(directory, name), join(directory, 'usr', name), { recursive: true });
-      const script = join(directory, 'usr/share/ifupdown2/__main__.py');
-      if (existsSync(script)) await chmod(script, 0o755);
+      if (names.includes('ifupdown2')) makeIfupdown2Runnable(directory);
     },
   });
 }

@@ -9,6 +9,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -110,7 +111,14 @@ export async function provideIfupdown2(folder: string, networks: readonly NodeNe
 function ifupdown2Folder(): string {
   // A version that is older than the host's Python may not run.
   const release = /^VERSION_CODENAME="?(\w+)/m.exec(readTextIfPresent('/etc/os-release') ?? '')?.[1];
-  return join(packageCache, `ifupdown2-${release ?? 'unknown'}`);
+  return join(packageCache, `ifupdown2-${release ?? 'unknown'}-2`);
+}
+
+/** Ties the package in `root` to Debian's Python. It fails on newer versions, which may come first in the PATH. */
+export function makeIfupdown2Runnable(root: string): void {
+  const script = join(root, 'usr/share/ifupdown2/__main__.py');
+  writeFileSync(script, readFileSync(script, 'utf8').replace(/^#!.*/, '#!/usr/bin/python3'));
+  chmodSync(script, 0o755);
 }
 
 export async function unpackIfupdown2(): Promise<string> {
@@ -125,7 +133,7 @@ export async function unpackIfupdown2(): Promise<string> {
     const [archive = ''] = readdirSync(work);
     const files = join(work, 'files');
     await run('dpkg-deb', ['--extract', join(work, archive), files]);
-    chmodSync(join(files, 'usr/share/ifupdown2/__main__.py'), 0o755);
+    makeIfupdown2Runnable(files);
     // Another lab may have been faster.
     if (!existsSync(root)) renameSync(files, root);
     return root;
