@@ -21,6 +21,9 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'access.sessionEnd': { id: '0123456789abcdef01234567' },
   'access.sessionRenew': { id: 'current' },
   'plugins.storage.read': { type: 'dir' },
+  'nodes.address-check': { address: '192.0.2.1' },
+  'nodes.port-forwards.add': { 'guest-port': '22' },
+  'nodes.port-forwards.remove': { port: '2200' },
   'nodes.maintenance': { 'maintenance-mode': 'disable' },
   'storage.volumePath': { volume: 'local:iso/x.iso' },
   'backup.extractConfig': backup,
@@ -131,6 +134,16 @@ export const extraHandlerGrants: Readonly<
         },
       ]),
   ),
+  ...Object.fromEntries(
+    ['files', 'logs', 'preview', 'restart'].map((name) => [
+      `stacks.${name}`,
+      { grants: [{ path: '/vms/100', privs: ['VM.GuestAgent.Unrestricted'] }], reason: 'the sample is a VM' },
+    ]),
+  ),
+  'stacks.apply': {
+    grants: [{ path: '/vms/100', privs: ['VM.GuestAgent.Unrestricted', 'VM.Snapshot'] }],
+    reason: 'the sample is a VM, and a snapshot is taken first by default',
+  },
   'pools.provision': {
     grants: [{ path: '/pool/p1/member', privs: ['Pool.Allocate'] }],
     reason: 'the members have nested pools',

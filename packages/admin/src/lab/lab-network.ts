@@ -77,8 +77,9 @@ export class NodeNetwork {
     writeFileSync(join(this.etc, 'network/interfaces'), initialInterfaces(this.address));
   }
 
+  /** Does nothing without `create`, which a caller omits if it provides its own /etc. */
   async mount(): Promise<void> {
-    await this.machine.run('sh', ['-ec', mountScript, 'sh', this.etc]);
+    if (existsSync(this.etc)) await this.machine.run('sh', ['-ec', mountScript, 'sh', this.etc]);
   }
 
   /** Copies the settings of the ifupdown2 that is unpacked or installed under `root`. */
