@@ -115,10 +115,11 @@ describe.skipIf(missing !== undefined)(`upgrade${missing ? ` (${missing})` : ''}
     await shows(100, /C- C- /);
   });
 
-  test('backs up incrementally with a bitmap that the old build has saved', async () => {
+  test('backs up a write that only a saved bitmap of the old build has recorded', async () => {
     await admin.run('POST', vm(107, '/status/start'));
     const { log } = await admin.run('POST', `${node.path}/vzdump`, { vmid: 107, storage: 'chunks' });
-    expect(log.join('\n')).toContain(' 4.00 MiB changed');
+    // The first start records the disk's base in an attribute. That changes its ctime, so the bitmap cannot be trusted.
+    expect(log.join('\n')).toContain(' 4.00 MiB with data');
     const archives = await admin.get<{ volid: string }[]>(`${node.path}/storage/chunks/content`, {
       vmid: 107,
     });

@@ -2,8 +2,8 @@
 import { glob, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { projectRoot } from '../../../scripts/checkout.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
-import { projectRoot } from './node.ts';
 
 /**
  * Returns the reason why an old release cannot be built, or undefined if it can. A shallow clone lacks the

@@ -18,6 +18,7 @@ const samples = (node: string): Partial<Record<DocumentName, string>> => ({
   unclaimedRecoveryKey: `{"key":"${'AAAA-'.repeat(12)}AAAA"}\n`,
   haManagerStatus: '{"master_node":"","timestamp":1,"node_status":{},"service_status":{}}\n',
   haCommands: '',
+  sharedSetAside: '{"storage":"sample","name":"sample","location":""}\n',
   cephConf: '[global]\n',
 });
 
