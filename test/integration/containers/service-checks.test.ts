@@ -121,6 +121,16 @@ test('goes back although one check of the previous program has failed', async ()
   expect(await cli('update-image', '101', await image('dead', serve), '--wait', '1')).toMatch(wentBack);
 });
 
+test('goes back from an image that lacks the program of the check', async () => {
+  const findsProgram = 'command:if [ -e /cache/$V ]; then true; else /missing; fi';
+  await lab.set(101, { check: findsProgram, 'check-timing': 'start=3' });
+  await expectState(101, 'healthy');
+  expect(await cli('update-image', '101', await image('other', serve), '--wait', '1')).toMatch(
+    /previous image again: .*does not have the program/,
+  );
+  await lab.set(101, { check: 'command:[ -e /cache/$V ]' });
+});
+
 test('goes back if the previous program was stopped, or still in its start period', async () => {
   const dead = await image('dead2', serve);
   await lab.power(101, 'stop');

@@ -78,7 +78,8 @@ export async function judgeNewProgram(
     return undefined;
   }
   // The cause may lie outside the image if the previous program was clearly broken too, as when a database is down.
-  if (verdict.state === 'unhealthy' && wasWorking !== false)
+  // A check that passed before and cannot be run now, as when the image lacks its program, has failed.
+  if (wasWorking ?? verdict.state === 'unhealthy')
     return msg`[check.updateUnhealthy] after ${seconds} s, ${verdictText(verdict)}. See its output with 'ryokan logs ${vmid}'. If it needs more time, repeat the update with a longer --wait`;
   task.warn(msg`[check.updateUnconfirmed] the new image stays, but ${verdictText(verdict)}`);
   return undefined;
