@@ -39,6 +39,9 @@ test('keeps the texts of a rejected launch, and shows the last lines of a failed
     await expect.poll(() => page.inputValue('#compose-env')).toBe('A=1\n');
     await page.getByTestId('compose-env-file').setInputFiles({ ...file, buffer: Buffer.alloc(70_000, 'x') });
     await page.getByText('.env was not loaded').waitFor();
+    const shiftJis = Buffer.from('543d8e529363', 'hex');
+    await page.getByTestId('compose-env-file').setInputFiles({ ...file, buffer: shiftJis });
+    await page.getByText('it is not UTF-8 text').waitFor();
     await click(page, 'Launch');
     await page.getByRole('dialog').getByText('Compose rejects the file').waitFor();
     expect(await page.inputValue('#compose')).toBe('web:');

@@ -1,5 +1,7 @@
 /** The options of `ryokan launch` that refer to the caller's files and environment. */
+
 import { resolve } from 'node:path';
+import { isGarbled } from '@ryokan/api/decode-text.ts';
 import { parseEnvFile } from '@ryokan/api/schema/images/env-file.ts';
 import type { ParamValues } from '../../arguments.ts';
 import { UsageError } from '../../errors.ts';
@@ -21,8 +23,11 @@ export function withValue({ system }: Session, variable: string): string {
 function readEnvFile(session: Session, path: string): string[] {
   const file = session.system.readText(path);
   if (file === undefined) throw refusal(`--env-file: '${path}' does not exist`);
+  if (isGarbled(file)) throw refusal(`--env-file: '${path}' is not UTF-8 text. Save it as UTF-8`);
   return parseEnvFile(file).flatMap(({ line, text }) => {
     const name = /^\w[\w.-]*(?==|$)/.exec(text)?.[0];
+    if (/^export\s/.test(text))
+      throw refusal(`--env-file: line ${line} of '${path}' starts with 'export'. Remove that word`);
     // The line is not repeated, because it may have a secret.
     if (name === undefined) throw refusal(`--env-file: line ${line} of '${path}' is not NAME=value`);
     if (/^[^=]+=(["']).*\1$/.test(text))

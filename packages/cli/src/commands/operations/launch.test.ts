@@ -81,3 +81,10 @@ it('names a missing env file, and an invalid line without its content', async ()
   expect(err).toContain("line 2 of 'app.env'");
   expect(err).not.toContain('secret');
 });
+
+it.each([
+  ['A=\ufffdR', 'is not UTF-8 text'],
+  ['export A=1', "starts with 'export'"],
+])('names what is wrong with the env file %j', async (text, cause) => {
+  expect((await launchWithFile(text)).err).toContain(cause);
+});

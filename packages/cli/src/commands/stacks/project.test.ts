@@ -60,3 +60,9 @@ it('leaves a folder that is too large for a request to the upload', async () => 
 it('quotes the variables of the command line for Compose', () => {
   expect(withVariables('A=1', ['B=x="$y"\nz'])).toBe(`A=1\n${variablesHeading}\nB="x=\\"\\$y\\"\\nz"\n`);
 });
+
+it.each(['compose.yaml', '.env'])('refuses a %s in Shift JIS instead of garbling it', async (name) => {
+  const shiftJis = Buffer.from('543d8e529363', 'hex');
+  const folder = folderWith({ 'compose.yaml': 'services: {}', [name]: shiftJis });
+  await expect(readProject(folder)).rejects.toThrow(`${name}' is not UTF-8 text`);
+});

@@ -1,7 +1,7 @@
 /** Finds the files of a Compose project on this machine, and packs them for a stack. Only the guest interprets them. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { decodeText } from '@ryokan/api/decode-text.ts';
+import { decodeText, isGarbled } from '@ryokan/api/decode-text.ts';
 import {
   composeFileNames,
   maxComposeFilesLength,
@@ -26,8 +26,14 @@ export const isProjectPath = (text: string): boolean =>
   (isYaml(text) && !text.includes('://')) || (/^\.\.?$|\//.test(text) && isFolder(text));
 
 export function readText(path: string): string {
+  const text = decodeText(readBytes(path));
+  if (isGarbled(text)) throw new LocalError(`'${path}' is not UTF-8 text. Save it as UTF-8`);
+  return text;
+}
+
+function readBytes(path: string): Buffer {
   try {
-    return decodeText(readFileSync(path));
+    return readFileSync(path);
   } catch {
     throw new LocalError(`cannot read '${path}'`);
   }
@@ -94,7 +100,11 @@ async function referencedPaths(
     if ((!files.includes(file) && !isYaml(file)) || isFolder(file)) continue;
     let content: unknown;
     try {
-      content = parse(readText(file), { merge: true, logLevel: 'silent', maxAliasCount: 10_000 });
+      content = parse(decodeText(readBytes(file)), {
+        merge: true,
+        logLevel: 'silent',
+        maxAliasCount: 10_000,
+      });
     } catch {
       continue;
     }

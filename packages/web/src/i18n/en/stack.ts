@@ -9,6 +9,7 @@ export const stack = {
   'stack.env': 'Variables (.env)',
   'stack.chooseEnv': 'Load .env from a file',
   'stack.badFile': '{{name}} was not loaded, because it is too large or not a readable text file.',
+  'stack.notUtf8': '{{name}} was not loaded, because it is not UTF-8 text. Save it as UTF-8.',
   'stack.hasDraft': 'The text that you entered last time has not been applied.',
   'stack.restoreDraft': 'Restore that text',
   'stack.forward': 'Forward the published ports from the node',

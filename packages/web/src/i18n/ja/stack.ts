@@ -11,6 +11,8 @@ export const stack = {
   'stack.chooseEnv': '.env をファイルから読み込む',
   'stack.badFile':
     '{{name}} は、大きすぎるか、読み取れるテキストファイルではないため、読み込みませんでした。',
+  'stack.notUtf8':
+    '{{name}} は UTF-8 のテキストではないため、読み込みませんでした。UTF-8 で保存し直してください。',
   'stack.hasDraft': '前回入力した内容は適用されていません。',
   'stack.restoreDraft': '前回の内容を復元',
   'stack.forward': '公開ポートをノードから転送する',

@@ -1,7 +1,7 @@
 import { Spinner } from '@patternfly/react-core';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type LaunchedGuest, launchResult } from '@ryokan/api/methods/guests/launch.ts';
-import { taskStatus } from '@ryokan/api/methods/node/tasks.ts';
+import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid, taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { Link, useNavigate } from 'react-router';
@@ -10,9 +10,12 @@ import { useCall } from '../../api/query.ts';
 import { guestDisplayName } from '../../api/rows.ts';
 import { CodeBlock } from '../../components/code-block.tsx';
 import { Dialog } from '../../components/dialog.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useT } from '../../i18n/index.ts';
+import { localized } from '../../i18n/messages.ts';
+import { warningsIn } from '../../util/task-text.ts';
 import { ConnectionView } from '../guest/connection.tsx';
 import StackCard from '../guest/stack/stack-card.tsx';
 
@@ -40,6 +43,7 @@ export function LaunchResult({ upid, keyFile }: { upid: string; keyFile: string 
             error={new RyokanError('failed', textIn({ status, texts: task?.texts }, 'status') ?? status)}
           />
         ) : null}
+        {status && taskOutcome(status) === 'warning' ? <Warnings node={node} upid={upid} /> : null}
         {keyFile ? <CodeBlock title={t('launch.protectKey')} text={`chmod 600 ${keyFile}`} /> : null}
         <Loaded answer={result}>
           {(guests) =>
@@ -63,6 +67,13 @@ export function LaunchResult({ upid, keyFile }: { upid: string; keyFile: string 
       </div>
     </Dialog>
   );
+}
+
+function Warnings({ node, upid }: { node: string; upid: string }) {
+  const log = useCall(taskLog, { node, upid, start: 0, limit: 0, texts: true }).data ?? [];
+  return [...new Set(warningsIn(log).map(localized))].map((text) => (
+    <Alert key={text} variant="warning" isInline title={text} />
+  ));
 }
 
 function LaunchedStack({ guest, showsServices }: { guest: LaunchedGuest; showsServices: boolean }) {

@@ -1,4 +1,5 @@
 import { Button } from '@patternfly/react-core';
+import { isGarbled } from '@ryokan/api/decode-text.ts';
 import { stackProjectParams } from '@ryokan/api/methods/guests/stacks.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { useRef, useState } from 'react';
@@ -86,6 +87,7 @@ function FileField({
     const text = file.size > maxFileBytes ? undefined : await fileText(file).catch(() => undefined);
     if (text === undefined || text.includes('\0') || (text !== '' && schemaProblem(schema, text)))
       setRefused(t('stack.badFile', { name: file.name }));
+    else if (isGarbled(text)) setRefused(t('stack.notUtf8', { name: file.name }));
     else change(text.replaceAll('\r\n', '\n'));
   };
   return (
