@@ -100,7 +100,7 @@ export function GuestSummary(
             <Panel title={t('summary.details')}>
               <Facts rows={[...props.facts, forwarding, firewall]} />
             </Panel>
-            <Notes guest={guest} text={descriptionOf(config)} digest={config?.digest} />
+            <Notes guest={guest} text={descriptionOf(config)} isLoaded={config !== undefined} />
           </>
         }
       >

@@ -2,10 +2,12 @@ import { volumeInfo, volumeList, volumeUpdate } from '@ryokan/api/methods/storag
 import { useState } from 'react';
 import { useCall } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
+import { api } from '../../api/session.ts';
 import { type Volume, volumeName } from '../../api/volumes.ts';
 import { AreaField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { useNotesGuard } from '../guest/notes-guard.tsx';
 
 /** Dialog for editing the notes of a backup. */
 export default function VolumeNotesDialog(props: {
@@ -18,8 +20,10 @@ export default function VolumeNotesDialog(props: {
   const { node, storage, volume } = props;
   // The list of a backup server has only the first line of the notes, and saving that would drop the rest.
   const stored = useCall(volumeInfo, { node, storage, volume: volume.volid }, { staleTime: 0 });
-  const [edited, setNotes] = useState<string>();
-  const notes = edited ?? stored.data?.notes ?? volume.notes ?? '';
+  const [draft, setDraft] = useState<{ original: string; notes: string }>();
+  const shown = stored.data?.notes ?? volume.notes ?? '';
+  const { original, notes } = draft ?? { original: shown, notes: shown };
+  const guard = useNotesGuard();
   return (
     <FormDialog
       title={t('content.notesOf', { name: volumeName(volume.volid) })}
@@ -27,8 +31,21 @@ export default function VolumeNotesDialog(props: {
       onClose={props.onClose}
       request={requestOf(volumeUpdate, { node, storage, volume: volume.volid, notes })}
       refresh={[volumeList, volumeInfo]}
+      onSubmit={async (send) => {
+        guard.assertSeen(
+          original,
+          (await api.call(volumeInfo, { node, storage, volume: volume.volid })).notes,
+        );
+        await send();
+      }}
     >
-      <AreaField id="volume-notes" label={t('notes.title')} value={notes} onChange={setNotes} />
+      {guard.notice}
+      <AreaField
+        id="volume-notes"
+        label={t('notes.title')}
+        value={notes}
+        onChange={(typed) => setDraft({ original, notes: typed })}
+      />
     </FormDialog>
   );
 }

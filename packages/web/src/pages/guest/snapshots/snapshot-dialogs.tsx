@@ -9,6 +9,7 @@ import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { type Guest, guestDisplayName, guestState } from '../../../api/rows.ts';
+import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -18,6 +19,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { copyCalls, snapshotReads } from '../actions/copy-calls.ts';
+import { useNotesGuard } from '../notes-guard.tsx';
 import { ExpiryField } from './expiry-field.tsx';
 import { useSnapshotLimits } from './snapshot-limits.ts';
 import { nameProblem, proposedName, type Snapshot } from './snapshot-tree.ts';
@@ -133,7 +135,9 @@ const nameProblems = {
 function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
   const t = useT();
   const { node, vmid } = guest;
-  const { describe } = copyCalls(guest);
+  const { describe, snapshots } = copyCalls(guest);
+  const [original] = useState(snapshot.description ?? '');
+  const guard = useNotesGuard();
   const form = useEditForm(describe, { description: snapshot.description });
   return (
     <FormDialog
@@ -142,7 +146,17 @@ function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
       onClose={onClose}
       request={requestOf(describe, { ...form.changes, node, vmid, snapname: snapshot.name })}
       refresh={snapshotReads}
+      onSubmit={async (send) => {
+        if (form.text('description').value !== original) {
+          const stored = (await api.call(snapshots, { node, vmid })).find(
+            ({ name }) => name === snapshot.name,
+          );
+          if (stored) guard.assertSeen(original, stored.description);
+        }
+        await send();
+      }}
     >
+      {guard.notice}
       <AreaField id="description" label={t('word.description')} {...form.text('description')} />
       <ExpiryField snapshot={snapshot} {...form.text('expire')} />
     </FormDialog>
