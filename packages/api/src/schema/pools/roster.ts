@@ -3,7 +3,24 @@ import { Enum, type Static, Type } from '../types.ts';
 
 const Optional = Type.Optional;
 
-export const rosterEncodings = ['utf-8', 'shift_jis', 'windows-1252', 'utf-16le', 'utf-16be'] as const;
+export const rosterEncodings = [
+  'utf-8',
+  'shift_jis',
+  'windows-1252',
+  'utf-16le',
+  'utf-16be',
+  'windows-1250',
+  'windows-1251',
+  'windows-1253',
+  'windows-1254',
+  'windows-1255',
+  'windows-1256',
+  'windows-1257',
+  'euc-jp',
+  'euc-kr',
+  'gbk',
+  'big5',
+] as const;
 export type RosterEncoding = (typeof rosterEncodings)[number];
 
 /** The value of a column option that leaves its field empty. */

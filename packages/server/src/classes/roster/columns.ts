@@ -159,19 +159,19 @@ function candidatesByValue(columns: readonly Column[], rowCount: number): Candid
     : { ...found, family: [second], given: [first] };
 }
 
-/** Names the columns that may hold further members, or better logins than the names give. */
+/** Names the columns that may hold further members, or better logins than the used columns give. */
 function unusedColumns(columns: readonly Column[], fields: Columns): Text[] {
   const used = new Set(fields.values());
   const usedHeadings = columns.filter(({ index }) => used.has(index)).map(({ heading }) => heading);
-  const hasIdentifier = identifiers.some((field) => fields.has(field));
   const identifies = (values: readonly string[]) =>
     new Set(values).size === values.length &&
-    values.every((value) => looksLikeEmail(value) || looksLikeNumber(value));
+    !mostly(values, isInternalId) &&
+    mostly(values, (value) => looksLikeEmail(value) || looksLikeNumber(value) || looksLikeLogin(value));
   const unused = columns.filter(
     ({ index, heading, values }) =>
       !used.has(index) &&
       !isRowCounter(values) &&
-      (heading === '' || usedHeadings.includes(heading) || (!hasIdentifier && identifies(values))),
+      (heading === '' || usedHeadings.includes(heading) || (!fields.has('login') && identifies(values))),
   );
   return unused.length === 0
     ? []

@@ -2,7 +2,8 @@
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { RosterEncoding } from '@ryokan/api/schema/pools/roster.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { excerpt } from './row.ts';
 
 /** The encodings that jschardet may choose from, by the names that it reports. */
 const encodingsByName: Readonly<Record<string, RosterEncoding>> = {
@@ -19,22 +20,40 @@ const encodingsByName: Readonly<Record<string, RosterEncoding>> = {
 /** Any bytes are valid in Windows-1252, but Western words do not look like this. */
 const garbledWestern = /\P{ASCII}{4}|(?<![A-Za-z])\P{ASCII}{2}(?![a-z])|[ƒ\x80-\x9f]/u;
 
+/** Code pages whose words also look Western in Windows-1252. */
+const latinCodePages = ['Windows-1252', 'Windows-1250', 'Windows-1254', 'Windows-1257'];
+
 /** Throws if the file is not text in the chosen encoding, or else in the detected one. */
-export async function decodeRoster(bytes: Uint8Array, chosen?: RosterEncoding): Promise<string> {
+export async function decodeRoster(
+  bytes: Uint8Array,
+  chosen?: RosterEncoding,
+): Promise<{ text: string; warning?: Text }> {
   const encoding = chosen ?? (await detectEncoding(bytes));
   const text = decodeText(bytes, encoding);
-  const isGarbled = !chosen && encoding === 'windows-1252' && garbledWestern.test(text);
+  const isGuessed = !chosen && encoding === 'windows-1252';
+  const isGarbled =
+    isGuessed &&
+    (garbledWestern.test(text) || decodeText(bytes, await detectAmong(bytes, latinCodePages)) !== text);
   if (!encoding || isGarbled || (chosen && /[\0\ufffd]/.test(text)))
     throw new RyokanError(
       'parameter',
       msg`[roster.encoding] the file cannot be read as text. Choose its encoding (--roster-encoding), or in Excel, choose File > Save As and the file type 'CSV UTF-8'`,
     );
-  return text;
+  const example = isGuessed && text.split(/[\s,;|"]/).find((word) => /\P{ASCII}/u.test(word));
+  if (!example) return { text };
+  return {
+    text,
+    warning: msg`[roster.guessedEncoding] The file is read as Windows-1252. If '${excerpt(example)}' or another name is misspelled, choose the encoding (--roster-encoding)`,
+  };
 }
 
 /** Returns undefined for binary data. */
 async function detectEncoding(bytes: Uint8Array): Promise<RosterEncoding | undefined> {
+  return encodingsByName[(await detectAmong(bytes, Object.keys(encodingsByName))) ?? ''];
+}
+
+async function detectAmong(bytes: Uint8Array, detectEncodings: string[]): Promise<string | undefined> {
   // The library's language models take 50 MB.
   const { detect } = await import('jschardet');
-  return encodingsByName[detect(bytes, { detectEncodings: Object.keys(encodingsByName) }).encoding ?? ''];
+  return detect(bytes, { detectEncodings }).encoding ?? undefined;
 }

@@ -71,7 +71,19 @@ describe('the proposal for a roster', () => {
     ],
     ['ann\ns1\ns2', 's1 s2 !maybeHeader1', { 'keep-rows': '1' }, 'ann s1 s2'],
     ['Name,Kennung\nAnn,s1\nBo,s2', 'ann bo ?unusedColumns', { 'login-column': 'Kennung' }, 's1 s2'],
-    ['Login,Email\nann,s1@example.org', 'ann', { 'login-column': 'none' }, 's1'],
+    ['Login,Email\nann,s1@example.org', 'ann', { 'login-column': 'none' }, 's1 ?unusedColumns'],
+    ['NetID\nalee\nbkim', 'alee bkim !maybeHeader1', { 'header-row': 1, 'login-column': 'A' }, 'alee bkim'],
+    ['Benutzer\nalee', 'alee !maybeHeader1', { 'skip-rows': '1' }, 'alee'],
+    ['netid\nalee', 'netid alee ?firstIsMember', { 'header-row': 0 }, 'netid alee'],
+    ['alee bkim cito', '!maybeSeveral1', { 'keep-rows': '1' }, 'alee.bkim.cito'],
+    ['Login,Name\nalee,Ann\nPrinted,2027-01-08', 'alee !maybeNoMember3', { 'skip-rows': '3' }, 'alee'],
+    ['SamAccountName,Name,mail\nalee,Ann,a@example.org', 'a ?unusedColumns', { 'login-column': 'A' }, 'alee'],
+    [
+      'Nachname;Matrikelnummer;E-Mail\nLee;2701;a@example.org',
+      'a ?unusedColumns',
+      { 'number-column': 'B' },
+      '2701',
+    ],
     ['Login\nann', 'ann', { 'login-column': 'Z' }, '!noColumn'],
     ['Login\nann', 'ann', { 'header-row': 5 }, '!noHeaderRow'],
     ['student\nann', 'ann', { 'header-row': 0 }, 'student ann'],
@@ -107,7 +119,7 @@ describe('a workbook', () => {
       await writeXlsx({ sheets: [first, { name: 'Old', rows, hidden: true }] }),
     );
     const roster = rosterOfSheets(sheets, {});
-    expect(summary(roster)).toBe('00123 !rounded5 !errorValue6');
+    expect(summary(roster)).toBe('00123 !rounded5 !errorValue6 ?hiddenRows');
     expect(roster.ignored.map(({ row }) => row)).toEqual([1, 4]);
   });
 

@@ -1,8 +1,18 @@
 /** Recognizes the rows that are clearly not members, and questions those that may not be. */
+import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 import type { RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { RosterMember } from './member.ts';
-import { type Columns, filledCells, isInternalId, isTitle, mostly, type Row, rowText } from './row.ts';
+import {
+  type Columns,
+  excerpt,
+  filledCells,
+  isInternalId,
+  isTitle,
+  mostly,
+  type Row,
+  rowText,
+} from './row.ts';
 
 const totalOrComment =
   /^(?:(?:Total|TOTAL|Sum|合計|総計|小計|計|以上|人数)(?:$|[ :]*\d|:)|#(?![A-Z/0]+[!?]?$)|※|```)/;
@@ -28,13 +38,38 @@ export function countTitleRows(rows: readonly Row[]): number {
 
 /** Questions a first row that lacks what all other rows have, as headings in an unknown language do. */
 export function headerDoubt([first, ...others]: readonly Row[], fields: Columns): Text | undefined {
-  if (!first || others.length < 2) return undefined;
+  if (!first || others.length === 0) return undefined;
   const differs = (index: number) => (trait: RegExp) =>
     first.cells[index] &&
     !trait.test(first.cells[index]) &&
     others.every(({ cells }) => trait.test(cells[index] ?? ''));
-  return [...fields.values()].some((index) => [/@/, /\d/, /[a-z] [a-z]/i].some(differs(index)))
+  const traitsOf = (field: RosterField) => [
+    ...(others.length > 1 ? [/@/, /\d/, /[a-z] [a-z]/i] : []),
+    ...(field === 'login' ? [/^[a-z][^A-Z ]*$/] : []),
+  ];
+  return [...fields].some(([field, index]) => traitsOf(field).some(differs(index)))
     ? msg`[roster.maybeHeader] Row ${first.number} differs from the other rows: ${rowText(first)}. Choose it as the header (--header-row), or keep it as a member (--keep-rows)`
+    : undefined;
+}
+
+/** A lone word can be a heading or a login, and nothing in the file tells which. */
+export function headerWarning([first, second]: readonly Row[]): Text | undefined {
+  return first && second && /^\p{L}+$/u.test(rowText(first))
+    ? msg`[roster.firstIsMember] Row ${first.number} is read as a member: ${rowText(first)}. If it is a heading, choose it as the header (--header-row)`
+    : undefined;
+}
+
+/** Questions a name that consists of words in lower case, as a line of logins does. */
+export function severalDoubt({ row, name, login, loginSource }: RosterMember): Text | undefined {
+  return loginSource === 'name' && /^[a-z][a-z\d ._-]*$/.test(name) && name.includes(' ')
+    ? msg`[roster.maybeSeveral] Row ${row} may list several logins: ${name}. Put each in a separate row, or keep the row as one member with the login '${login}' (--keep-rows)`
+    : undefined;
+}
+
+export function hiddenRowsWarning(ignored: readonly Row[]): Text | undefined {
+  const numbers = ignored.filter(({ isHidden }) => isHidden).map(({ number }) => number);
+  return numbers.length > 0
+    ? msg`[roster.hiddenRows] These rows are hidden in the workbook, and are skipped: ${excerpt(numbers.join(', '))}. Keep those that are members (--keep-rows)`
     : undefined;
 }
 
@@ -61,8 +96,11 @@ export function doubtfulAmong(
     mostly(rows, hasBothParts),
     mostly(members, hasDigit),
   ];
+  const namesLackDigits = mostly(members, ({ name }) => /^\D+$/.test(name));
   return (row, member) => {
     const { login, loginSource } = member;
+    // A footer has a date or a count where members have a name.
+    if (namesLackDigits && /\d/.test(member.name)) return true;
     if (loginSource === 'name')
       return usual === 'login' || usual === 'number' || (splitsNames && !hasBothParts(row));
     if (loginSource === 'number' && numbersHaveDigits && !hasDigit(member)) return true;

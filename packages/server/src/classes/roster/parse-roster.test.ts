@@ -1,4 +1,4 @@
-import type { RosterEncoding } from '@ryokan/api/schema/pools/roster.ts';
+import { type RosterEncoding, rosterEncodings } from '@ryokan/api/schema/pools/roster.ts';
 import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, it } from 'vitest';
 import { maxRosterBytes, maxRosterMembers, parseRoster } from './parse-roster.ts';
@@ -81,6 +81,18 @@ describe('parseRoster', () => {
     expect(await membersOf(file, 'shift_jis')).toEqual(['ann=林', 'bo=ヤマダ タロウ']);
     expect(await errorsOf(file, 'utf-8')).toEqual([[undefined, 'roster.encoding']]);
   });
+
+  it('asks for the encoding of a Windows-1250 file, and names the guess for a Western one', async () => {
+    const file = Buffer.from('Login;Name\ns1;\xa3ukasz Wi\x9cniewski\ns2;Pawe\xb3 D\xb9browski', 'latin1');
+    expect(await errorsOf(file)).toEqual([[undefined, 'roster.encoding']]);
+    expect(await membersOf(file, 'windows-1250')).toEqual(['s1=Łukasz Wiśniewski', 's2=Paweł Dąbrowski']);
+    const { warnings } = await read(Buffer.from('Name\nRenée Müller', 'latin1'));
+    expect(warnings.map(({ message }) => message.text)).toEqual([expect.stringContaining("'Renée'")]);
+  });
+
+  it.each(rosterEncodings.filter((name) => !name.startsWith('utf-16')))('can decode %s', async (encoding) =>
+    expect(await membersOf('Login\nann', encoding)).toEqual(['ann=']),
+  );
 
   it('derives the same login from a Japanese name however the file spells and orders it', async () => {
     for (const file of ['山田太郎', '氏名\n佐藤 花子\n山田　太郎', '名,姓\n太郎,山田'])

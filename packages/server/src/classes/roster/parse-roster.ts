@@ -10,7 +10,16 @@ import { msg, Text } from '@ryokan/api/text.ts';
 import { columnsOf, mapColumns } from './columns.ts';
 import { findHeader, headingsAt } from './header.ts';
 import { memberOf, type RosterMember } from './member.ts';
-import { countTitleRows, doubtfulAmong, headerDoubt, isRemark, usualSource } from './non-members.ts';
+import {
+  countTitleRows,
+  doubtfulAmong,
+  headerDoubt,
+  headerWarning,
+  hiddenRowsWarning,
+  isRemark,
+  severalDoubt,
+  usualSource,
+} from './non-members.ts';
 import { type Columns, excerpt, filledCells, type Row, rowText, withoutTextMarks } from './row.ts';
 import { readSheets, type Sheet } from './sheets.ts';
 
@@ -82,9 +91,10 @@ export function rosterOfSheets(sheets: readonly Sheet[], options: RosterOptions)
       ),
       layout: { sheets: names, 'header-row': 0, columns: [], fields: {}, rows: [] },
     };
-  const { name, rows = [] } = sheet ?? sheets[0] ?? {};
+  const { name, rows = [], warning } = sheet ?? sheets[0] ?? {};
   const roster = readSheet(withoutTextMarks(rows), options);
-  return { ...roster, layout: { ...roster.layout, sheets: names, sheet: name } };
+  const warnings = [...(warning ? [{ message: warning }] : []), ...roster.warnings];
+  return { ...roster, warnings, layout: { ...roster.layout, sheets: names, sheet: name } };
 }
 
 /** Returns a test for the rows of a list such as `2,7-9`. */
@@ -130,7 +140,14 @@ function readSheet(rows: readonly Row[], options: RosterOptions): Roster & { lay
       : (sizeProblem(body) ?? questions[0]);
   if (problem) return { ...refused(problem), ...shown };
   const read = readBody(body, { fields, headings, options, isKept });
-  return { ...read, ...shown, warnings: [...warnings.map((message) => ({ message })), ...read.warnings] };
+  const mayLackHeader = headerRow === 0 && options['header-row'] === undefined;
+  const isFirstUnconfirmed = read.members[0]?.row === body[0]?.number && !body.slice(0, 1).some(isKept);
+  const notes = [
+    ...warnings,
+    mayLackHeader && isFirstUnconfirmed ? headerWarning(body) : undefined,
+    hiddenRowsWarning(rows.filter((row) => !used.has(row) && !isSkipped(row))),
+  ].flatMap((message) => (message ? { message } : []));
+  return { ...read, ...shown, warnings: [...notes, ...read.warnings] };
 }
 
 function sizeProblem({ length }: readonly Row[]): Text | undefined {
@@ -157,7 +174,9 @@ function readBody(body: readonly Row[], { fields, headings, options, isKept }: R
     if (headings.length > 0 && row.cells.slice(headings.length).some(Boolean))
       return msg`[roster.extraCells] Row ${row.number} has more cells than the header. Put quotation marks around a value that contains the separator`;
     const asHeader = mayLackHeader && row === body[0] ? headerDoubt(body, fields) : undefined;
-    if (asHeader || result instanceof Text || !isDoubtful(row, result)) return asHeader;
+    if (asHeader || result instanceof Text) return asHeader;
+    if (!isDoubtful(row, result))
+      return headings.length === 0 && options['name-column'] === undefined ? severalDoubt(result) : undefined;
     return msg`[roster.maybeNoMember] Row ${row.number} may not be a member: ${rowText(row)}. Skip it (--skip-rows), or keep it with the login '${result.login}' (--keep-rows)`;
   };
   const members = new Map<string, RosterMember>();

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { RosterEncoding } from '@ryokan/api/schema/pools/roster.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import pLimit from 'p-limit';
 import { queryParser } from '../../storage/sources/import/parser-process.ts';
 import { decodeRoster } from './decode.ts';
@@ -16,6 +16,7 @@ export interface Sheet {
   readonly name?: string;
   /** The rows that are not blank. */
   readonly rows: readonly Row[];
+  readonly warning?: Text | undefined;
 }
 
 const zipSignature = Buffer.from('PK\x03\x04', 'latin1');
@@ -35,7 +36,10 @@ const unreadableWorkbook = (cause?: unknown) =>
 export async function readSheets(bytes: Uint8Array, encoding: RosterEncoding | undefined): Promise<Sheet[]> {
   const start = Buffer.from(bytes.subarray(0, 1024));
   if (otherWorkbook.test(start.toString('latin1'))) throw unreadableWorkbook();
-  if (start.indexOf(zipSignature) !== 0) return [{ rows: readTable(await decodeRoster(bytes, encoding)) }];
+  if (start.indexOf(zipSignature) !== 0) {
+    const { text, warning } = await decodeRoster(bytes, encoding);
+    return [{ rows: readTable(text), warning }];
+  }
   return (await oneAtATime(() => parseInSandbox(bytes)))
     .map(({ name, rows }) => {
       assertRowCount(rows.length);

@@ -25,6 +25,17 @@ const encodingNames: Record<RosterEncoding, string> = {
   'windows-1252': 'Windows-1252',
   'utf-16le': 'UTF-16 LE',
   'utf-16be': 'UTF-16 BE',
+  'windows-1250': 'Windows-1250',
+  'windows-1251': 'Windows-1251',
+  'windows-1253': 'Windows-1253',
+  'windows-1254': 'Windows-1254',
+  'windows-1255': 'Windows-1255',
+  'windows-1256': 'Windows-1256',
+  'windows-1257': 'Windows-1257',
+  'euc-jp': 'EUC-JP',
+  'euc-kr': 'EUC-KR',
+  gbk: 'GBK',
+  big5: 'Big5',
 };
 const columnLabels = {
   login: 'classes.column.login',
