@@ -214,6 +214,14 @@ describe('command lines of Proxmox VE', () => {
     expect({ code, sent }).toEqual({ code: 2, sent: {} });
   });
 
+  it.each(['qm set 100 --sshkeys', 'pct create 100 local:vztmpl/a.tar --ssh-public-keys'])(
+    '%s does not send the name of a missing file as a key',
+    async (command) => {
+      const { code, sent } = await shell(`${command} missing.pub`);
+      expect({ code, sent }).toEqual({ code: 2, sent: {} });
+    },
+  );
+
   it('accepts inline SSH keys that are longer than a file name', async () => {
     const keys = `ssh-rsa%20${'A'.repeat(400)}`;
     expect((await shell(`pvesh set /nodes/pve1/qemu/100/config --sshkeys ${keys}`)).sent.sshkeys).toBe(keys);

@@ -122,7 +122,8 @@ export async function readParams(
   if (typeof keys === 'string' && spec.params.sshkeys?.format === 'urlencoded') {
     const text = session.system.readText(keys);
     if (text !== undefined) params.sshkeys = encodeURIComponent(text.trim());
-    else if (keys.includes('/')) throw new UsageError(`--sshkeys: cannot read ${keys}`, spec.words);
+    else if (keys.includes('/') || isFileName(keys))
+      throw new UsageError(`--sshkeys: cannot read ${keys}`, spec.words);
   }
   const storageKeys = ['pvesm add', 'pvesm set'].includes(spec.words) ? storageKeyParams : [];
   const certificates = spec.words === 'ryokan registry set' ? ['ca'] : [];
@@ -132,6 +133,9 @@ export async function readParams(
   }
   return params;
 }
+
+/** An SSH key has a space after its type, which may be percent-encoded. */
+const isFileName = (value: string): boolean => /^[^\s%]{1,255}$/.test(value);
 
 /** Returns seconds since the epoch. A date without a time includes that whole day. */
 export function readEndDate({ words }: CommandSpec, text: string, option = 'end'): string {
@@ -157,7 +161,10 @@ function readKey({ system }: Session, { words }: CommandSpec, name: string, valu
   if (name === 'encryption-key' && value === 'autogen') return value;
   const text = system.readText(value);
   // The node stores any string as a keyring. A real one has `key =`, or the Base64 padding of a bare key.
-  const isPath = value.startsWith('/') || (name === 'keyring' && !value.includes('='));
+  const isPath =
+    value.startsWith('/') ||
+    (name === 'ssh-public-keys' && isFileName(value)) ||
+    (name === 'keyring' && !value.includes('='));
   // The value is not repeated, because it may be the secret itself.
   if (text === undefined && isPath)
     throw new UsageError(`--${name}: expected a key, or the path of an existing file`, words);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readSshKeys } from './ssh-keys.ts';
+import { mergeSshKeys, readSshKeys } from './ssh-keys.ts';
 
 const body = 'AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl';
 const key = `ssh-ed25519 ${body}`;
@@ -30,8 +30,16 @@ describe('readSshKeys', () => {
     ['-----BEGIN RSA PRIVATE KEY-----\nMIIE\n-----END RSA PRIVATE KEY-----', /private key/],
     ['PuTTY-User-Key-File-3: ssh-ed25519\r\nEncryption: none\r\n', /private key/],
     [key.slice(0, -8), /^key 1 is incomplete/],
+    [`${key} me@home${key} me@work`, /^line 1 has more than one key/],
+    [`${key}${key}`, /^line 1 has more than one key/],
     [`${key}\nhello`, /^line 2 is not an SSH public key/],
   ])('rejects %s', (text, problem) => {
     expect(String(readSshKeys(text).problem)).toMatch(problem);
   });
+});
+
+it('keeps the working key of a stored line with two keys when keys are added', () => {
+  expect(mergeSshKeys(encodeURIComponent(`${key} a${key} b`), [`${key} c`])).toBe(
+    encodeURIComponent(`${key} a\n${key} c`),
+  );
 });

@@ -37,6 +37,12 @@ export function readSshKeys(text: string): SshKeys {
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '');
+  const joinedIndex = lines.findIndex((line) => !line.startsWith('#') && firstKeyOf(line) !== line);
+  // Splitting could turn the options of the second key, which restrict it, into the comment of the first.
+  if (joinedIndex >= 0)
+    return {
+      problem: msg`[sshKeys.joined] line ${String(joinedIndex + 1)} has more than one key; enter each key on its own line`,
+    };
   const invalidIndex = lines.findIndex((line) => !line.startsWith('#') && !isSshKey(line));
   if (invalidIndex < 0) {
     const keys = lines.filter((line) => !line.startsWith('#'));
@@ -100,6 +106,15 @@ const option =
   /(?:restrict|cert-authority|(?:no-)?(?:(?:agent|port|x11)-forwarding|pty|user-rc|(?:touch|verify)-required)|(?:command|environment|expiry-time|from|permitlisten|permitopen|principals|tunnel)="(?:\\"|\\(?!")|[^"\\])*")/
     .source;
 const options = new RegExp(`^${option}(?:,${option})*,?[ \\t]+`, 'i');
+
+const keyStart = /(?:(?:sk-)?(?:ssh|ecdsa)-[a-z\d@.-]{3,50})\s+AAAA/g;
+
+/** Cuts off a second key, which sshd takes as part of the comment. */
+function firstKeyOf(line: string): string {
+  const key = line.replace(options, '');
+  const [, second] = key.matchAll(keyStart);
+  return second ? line.slice(0, line.length - key.length + second.index) : line;
+}
 
 /** Returns why sshd cannot use an `authorized_keys` line. `number` names the key in the message. */
 function sshKeyProblem(line: string, number: string): Text | undefined {
@@ -182,7 +197,7 @@ export function mergeSshKeys(option: string | undefined, keys: readonly string[]
   const present = new Set(
     decodeURIComponent(option ?? '')
       .split('\n')
-      .flatMap((line) => readSshKeys(line).lines ?? []),
+      .flatMap((line) => readSshKeys(firstKeyOf(line)).lines ?? []),
   );
   const merged = new Set([...present, ...keys]);
   return merged.size > present.size ? encodeURIComponent([...merged].join('\n')) : undefined;

@@ -1,6 +1,7 @@
 /** Japanese messages about SSH keys. */
 export const sshKeys = {
   'sshKeys.encoding': '鍵が URL エンコードされた UTF-8 ではありません。',
+  'sshKeys.joined': '{0} 行目に複数の鍵があります。鍵は 1 行に 1 つずつ指定してください。',
   'sshKeys.noKey':
     '{0} 行目は SSH 公開鍵ではありません。1 行に 1 つずつ、「ssh-ed25519 AAAA… 名前」の形で指定してください。',
   'sshKeys.private':
