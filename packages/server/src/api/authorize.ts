@@ -44,6 +44,16 @@ export function authorize(
   else authorizeAny(permission.or, params, caller, users);
 }
 
+export function isAuthorized(...args: Parameters<typeof authorize>): boolean {
+  try {
+    authorize(...args);
+    return true;
+  } catch (error) {
+    if (!(error instanceof RyokanError)) throw error;
+    return false;
+  }
+}
+
 function authorizeUserKind(kind: Extract<Permission, { user: string }>['user'], { user }: Caller): void {
   if (kind === 'site') siteOfUser(user);
   if (kind === 'root')

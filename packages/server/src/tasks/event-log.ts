@@ -1,9 +1,10 @@
-/** The HA decisions and cluster events of this node, for the timeline. They are stored in a ring buffer in node.db. */
+/** The HA decisions, cluster events and backup results of this node, for the timeline. They are stored in a ring buffer in node.db. */
 import type { SqliteDatabase, SqlValue } from '../host/sqlite.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 
 export interface NewEvent {
-  readonly kind: 'ha' | 'cluster';
+  /** A `backup` event is the result for one guest, and has failed if its severity is `error`. */
+  readonly kind: 'ha' | 'cluster' | 'backup';
   readonly severity: 'info' | 'warning' | 'error';
   readonly text: string;
   /** VMIDs of the guests that the text names. */
@@ -50,7 +51,7 @@ export class EventLog {
 
   constructor(private readonly db: SqliteDatabase) {}
 
-  /** Workers never use the table, so it is prepared on first use. */
+  /** Few workers use the table, so it is prepared on first use. */
   private get statements() {
     this.prepared ??= prepareStatements(this.db);
     return this.prepared;

@@ -67,6 +67,13 @@ export async function runTask(
     },
     // A full disk must not fail the task that frees it.
     concerns: guarded('recording the guests of a task', (vmids) => db.addTaskGuests(upid, vmids)),
+    recordBackup: (vmid, result) =>
+      db.events.add({
+        kind: 'backup',
+        severity: result === 'failed' ? 'error' : 'info',
+        text: result,
+        guests: [vmid],
+      }),
     progress(fraction, note) {
       const now = Date.now();
       if (now - lastProgress < progressIntervalMs && fraction < 1) return;

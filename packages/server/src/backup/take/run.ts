@@ -196,6 +196,7 @@ async function backUpGuests(
       results.push(result);
       // Commit the finished backup, so that a later failure does not roll it back.
       task.keep();
+      task.recordBackup?.(vmid, 'succeeded');
       await destination.record?.(result, task);
     } catch (error) {
       await task.rollBack();
@@ -213,6 +214,7 @@ async function backUpGuests(
       const result = { vmid, duration: duration(), problem: textOf(error) };
       results.push(result);
       logFailure(vmid, result.problem);
+      task.recordBackup?.(vmid, 'failed');
       if (task.signal.aborted) throw error;
       await destination.record?.(result, task);
       failures.push({ guest: label, reason: result.problem });

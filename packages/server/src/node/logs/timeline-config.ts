@@ -1,7 +1,9 @@
 /** Turns the history of the config store into timeline entries. Every node has the history of the whole cluster. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { formatNodePort, formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import type { TimelineEntry } from '@ryokan/api/methods/node/timeline.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
+import { catalog, identifyDocument } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore, HistoryIndex } from '../../config-store/store.ts';
 import { keptChanges } from '../../config-store/transaction.ts';
 import { guestLabel, parseGuestPath } from '../../guests/core/guest-store.ts';
@@ -116,12 +118,24 @@ function describe(
   if (isExcerpt && changes.length === 0) return undefined;
   const formerNode = from && parseGuestPath(from.path)?.node;
   const entry = (text: Text) => ({ text, author, changes });
+  if (isPortForwards(path))
+    return changes.length === 0
+      ? undefined
+      : entry(msg`[timeline.portForwards] The port forwards of guest ${String(vmid)} were changed`);
   if (!to) return entry(msg`[timeline.deleted] ${name} was deleted`);
   if (!from) return entry(msg`[timeline.created] ${name} was created`);
   if (guest && formerNode && formerNode !== guest.node)
     return entry(msg`[timeline.moved] ${name} moved from node '${formerNode}' to node '${guest.node}'`);
   return changes.length === 0 ? undefined : entry(msg`[timeline.changed] ${name} was changed`);
 }
+
+const isPortForwards = (path: string): boolean => identifyDocument(path).name === 'portForwards';
+
+const portForwardLines = (text: string): string[] =>
+  (catalog.portForwards.inspect(text).value?.forwards ?? []).map(
+    (forward) =>
+      `${formatNodePort(forward)} → ${formatPortSpan({ port: forward.guestPort, count: forward.count ?? 1 })}`,
+  );
 
 /** Compares the real lines, so that a changed password is listed although both of its values are hidden. */
 export function shownChanges(path: string, before: string, after: string): string[] {
@@ -144,6 +158,7 @@ export function shownChanges(path: string, before: string, after: string): strin
  * lock, and the copy of the config in a snapshot.
  */
 function linesInSections(path: string, text: string): (readonly [section: string, line: string])[] {
+  if (isPortForwards(path)) return portForwardLines(text).map((line) => ['', line]);
   const isGuest = parseGuestPath(path) !== undefined;
   let section = '';
   return text.split('\n').flatMap((line) => {

@@ -8,6 +8,7 @@ import type { Caller } from '../../access/caller.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
 import type { FindingEvent } from '../../host/health-reader.ts';
 import { NodeDb } from '../../tasks/node-db.ts';
+import { withUndoIds } from '../../undo/timeline.ts';
 import { eventOf } from './event-recorder.ts';
 import { clusterEntries, type TimelineServices } from './timeline.ts';
 import type { TimelineQuery } from './timeline-query.ts';
@@ -190,4 +191,39 @@ test('lists the replication runs of the guest that failed or had warnings', asyn
     'replicate 100-1: WARNINGS: 1',
   ]);
   expect(await texts(owner, { vmid: 100 })).toEqual([]);
+});
+
+test('shows the user of a guest its backup results, and nothing else of the job', async () => {
+  const addResult = (vmid: number, severity: 'info' | 'error') => {
+    tick();
+    db.events.add({ kind: 'backup', severity, text: '', guests: [vmid] });
+  };
+  // This guest had the VMID before.
+  addResult(100, 'info');
+  await create('memory: 512\n');
+  addResult(100, 'error');
+  addResult(101, 'info');
+  addResult(100, 'info');
+  const results = ['The backup of guest 100 failed', 'Guest 100 was backed up'];
+  expect(await texts(owner, { vmid: 100, kind: 'task' })).toEqual(results);
+  expect(await texts(owner)).toEqual(['VM 100 was created', ...results]);
+  expect(await texts(admin)).toEqual(['VM 100 was created']);
+});
+
+test('describes port forwards in words, and offers their undo only to a user who may add them', async () => {
+  await create('memory: 512\n');
+  const forwards = [{ node: 'a', proto: 'tcp', port: 2200, guestPort: 22, uid: 'x', follows: true }];
+  await write({ 'port-forwards/100.json': JSON.stringify({ forwards }) });
+  tick();
+  await services.store.commit([], [{ path: 'port-forwards/100.json', text: null }], {
+    author: 'admin@pve',
+    action: JSON.stringify({ id: 'removal', operation: 'nodes.port-forwards.remove' }),
+  });
+  const { entries } = await read(owner);
+  expect(entries[0]).toMatchObject({
+    text: 'The port forwards of guest 100 were changed',
+    changes: [expect.stringMatching(/^-\S*2200\S* → 22$/)],
+  });
+  const offer = (mayCall: boolean) => withUndoIds(services, owner, entries, () => mayCall)[0]?.undo;
+  expect([offer(true), offer(false)]).toEqual(['removal', undefined]);
 });

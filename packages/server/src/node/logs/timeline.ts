@@ -41,7 +41,7 @@ export async function nodeEntries(
 ): Promise<TimelineEntry[]> {
   const wants = (kind: TimelineEntry['kind']) => (query.kind ?? kind) === kind;
   const parts = await Promise.all([
-    wants('ha') || wants('cluster') ? eventEntries(services, caller, query) : [],
+    wants('ha') || wants('cluster') || wants('task') ? eventEntries(services, caller, query) : [],
     wants('finding') ? findingEntries(services, caller, query) : [],
     wants('task') ? taskEntries(services, caller, query) : [],
   ]);
@@ -106,6 +106,16 @@ function taskEntry(row: TaskRow): TimelineEntry {
   };
 }
 
+/** Omits the reason of a failure, which can name storages and other guests. */
+function backupContent({ severity, guests }: RecordedEvent) {
+  const vmid = String(guests[0]);
+  const text =
+    severity === 'error'
+      ? msg`[timeline.backupFailed] The backup of guest ${vmid} failed`
+      : msg`[timeline.backedUp] Guest ${vmid} was backed up`;
+  return { kind: 'task' as const, ...withTexts({ text }) };
+}
+
 const eventsPerTurn = 500;
 
 async function eventEntries(
@@ -114,9 +124,13 @@ async function eventEntries(
   query: TimelineQuery,
 ): Promise<TimelineEntry[]> {
   const maySeeGuest = guestVisibility(store, caller);
-  async function maySee({ guests, time }: RecordedEvent): Promise<boolean> {
+  const seesAllTasks = visibleTasks(caller, node).owner === undefined;
+  if (seesAllTasks && query.kind === 'task') return [];
+  async function maySee({ kind, guests, time }: RecordedEvent): Promise<boolean> {
+    // The task itself is listed instead.
+    if (kind === 'backup' && seesAllTasks) return false;
     // The status of HA names all guests, and requires the same privilege.
-    if (caller.can('/', ['Sys.Audit'])) return true;
+    if (kind !== 'backup' && caller.can('/', ['Sys.Audit'])) return true;
     if (guests.length === 0) return false;
     for (const vmid of guests) if (!(await maySeeGuest(vmid, time))) return false;
     return true;
@@ -128,7 +142,7 @@ async function eventEntries(
     const events = eventLog.list({
       fromMs,
       before,
-      kind: query.kind,
+      kind: query.kind === 'task' ? 'backup' : query.kind,
       vmid: query.vmid,
       limit: eventsPerTurn,
     });
@@ -138,7 +152,8 @@ async function eventEntries(
       before = event;
       if (!isOnPage(query, id) || !(await maySee(event))) continue;
       const vmid = query.vmid ?? guests[0];
-      entries.push({ id, time, kind, severity, text, node, ...(vmid ? { vmid } : {}) });
+      const content = kind === 'backup' ? backupContent(event) : { kind, text };
+      entries.push({ id, time, severity, ...content, node, ...(vmid ? { vmid } : {}) });
       if (entries.length >= query.limit) return entries;
     }
     if (events.length < eventsPerTurn) return entries;

@@ -1,13 +1,18 @@
 import { taskList } from '@ryokan/api/methods/node/tasks.ts';
+import { clusterTimeline } from '@ryokan/api/methods/node/timeline.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import { useQueries } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { useOfflineNodeNames, useOnlineNodeNames } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { callKey, invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
+import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
+import { Time } from '../../components/time.tsx';
 import { useT } from '../../i18n/index.ts';
+import { localized } from '../../i18n/messages.ts';
 import { mayConcern } from '../../util/task-text.ts';
 import { missingNodes } from './missing-nodes.ts';
 import { MissingNodesAlert } from './missing-nodes-alert.tsx';
@@ -35,6 +40,7 @@ export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
       {(tasks) => (
         <>
           <MissingNodesAlert nodes={missing} />
+          <BackupResults vmid={vmid} />
           <TaskTable
             tasks={[...tasks, ...elsewhere].sort((a, b) => b.starttime - a.starttime)}
             label={t('tab.tasks')}
@@ -42,5 +48,24 @@ export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
         </>
       )}
     </Loaded>
+  );
+}
+
+const shownBackups = 5;
+
+/** A user who may not see the task of a backup job gets only its result for this guest. The timeline has all results. */
+function BackupResults({ vmid }: { vmid: number }) {
+  const t = useT();
+  const { data } = useCall(clusterTimeline, { vmid, kind: 'task' }, { staleTime: 0 });
+  const results = data?.entries.filter(({ task }) => !task).slice(0, shownBackups) ?? [];
+  if (results.length === 0) return null;
+  return (
+    <Panel title={t('tab.backups')}>
+      {results.map((entry) => (
+        <p key={entry.id}>
+          {localized(textIn(entry, 'text') ?? entry.text)} (<Time at={entry.time / 1000} />)
+        </p>
+      ))}
+    </Panel>
   );
 }

@@ -16,6 +16,7 @@ import type { TimelineQuery } from '../../../node/logs/timeline-query.ts';
 import { rowVisibleTo } from '../../../status/resources.ts';
 import { withUndoIds } from '../../../undo/timeline.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
+import { isAuthorized } from '../../authorize.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 
@@ -66,7 +67,10 @@ export function logHandlers(table: HandlerTable, services: DaemonServices): void
       const peers = new Map(others.map((node) => [node, () => readPeer(services, node, query, call)]));
       return clusterEntries(services, call, query, peers);
     });
-    return { ...page, entries: withUndoIds(services, call, page.entries) };
+    const entries = withUndoIds(services, call, page.entries, ({ method, params }) =>
+      isAuthorized(method.permission, params, call, services.access),
+    );
+    return { ...page, entries };
   });
 }
 
