@@ -94,6 +94,45 @@ test("a guest's activity lists the jobs that covered it, under the user who ran 
   expect(others.map(({ type }) => type)).not.toContain('vzdump');
 }, 180_000);
 
+test('the user of one guest sees that a job has backed it up', async () => {
+  await admin.call('POST', '/access/users', { userid: 'owner@pve', password });
+  await admin.call('PUT', '/access/acl', { path: '/vms/100', users: 'owner@pve', roles: 'PVEVMUser' });
+  const own = await logInAs('owner');
+  await own.goto(`${node.url}/qemu/100/tasks`);
+  await own.getByText('Guest 100 was backed up').waitFor();
+  expect(await own.getByRole('main').textContent()).not.toContain('Guest 102');
+  await picture('own-backups', own);
+  await own.close();
+});
+
+test("saving notes is refused once after another user's notes, but not after another option", async () => {
+  const config = `${node.path}/qemu/100/config`;
+  const stored = async () => (await admin.get<{ description?: string }>(config)).description?.trim();
+  const editor = page.getByRole('textbox', { name: 'Notes' });
+  const save = () => page.getByRole('button', { name: 'Save', exact: true }).click();
+  async function saveAfter(text: string, change: Record<string, string>) {
+    await page.getByRole('button', { name: 'Edit', exact: true }).last().click();
+    await editor.fill(text);
+    await admin.call('PUT', config, change);
+    await save();
+  }
+  await open('/qemu/100/summary');
+  await saveAfter('first', { cpuunits: '200' });
+  await editor.waitFor({ state: 'detached' });
+  expect(await stored()).toBe('first');
+  await saveAfter('mine', { description: 'theirs' });
+  await page.getByText('Saving replaces this version').waitFor();
+  expect([await stored(), await editor.inputValue()]).toEqual(['theirs', 'mine']);
+  await save();
+  await expect.poll(stored, patience).toBe('mine');
+});
+
+test('the address of the gateway gets a warning', async () => {
+  expect(await admin.get(`${node.path}/address-check?address=10.77.0.1&bridge=vmbr0`)).toMatchObject({
+    warning: expect.stringContaining('address of the gateway'),
+  });
+});
+
 test('the guest list shows tags, and its menu renames, tags and takes a snapshot', async () => {
   await open('/datacenter/search?kind=guest');
   await page.getByRole('main').getByText('shop', { exact: true }).last().waitFor();

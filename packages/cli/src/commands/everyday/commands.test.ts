@@ -93,6 +93,15 @@ test.each([
   expect((await run(`ryokan ssh ${name} --timeout 0`, responses)).err).toContain('is paused');
 });
 
+test('does not call a VM running that has powered off during its backup', async () => {
+  const state = { status: 'running', qmpstatus: 'shutdown', lock: 'backup' };
+  expect(await run('ryokan start web', { '/nodes/pve1/qemu/100/status/current': state })).toMatchObject({
+    code: 255,
+    changes: [],
+    err: expect.stringContaining('has powered off during its backup'),
+  });
+});
+
 test('leaves the options of a remote command to that command', async () => {
   expect(parseArguments(sshCommand.spec, 'web --user ann rm -i a -- b'.split(' ')).params).toEqual({
     guest: 'web',

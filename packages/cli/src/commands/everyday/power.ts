@@ -1,7 +1,7 @@
 /** `ryokan start`, `stop` and `restart`. A guest that is already in the requested state is not an error. */
 
 import type { ParamValues } from '../../arguments.ts';
-import { exitCode } from '../../errors.ts';
+import { ApiError, exitCode } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import type { Session } from '../../session.ts';
 import { serviceHelp, serviceOf, serviceParam, stackPath } from '../stacks/services.ts';
@@ -70,6 +70,12 @@ const start: LocalCommand = {
       const status = await currentStatus(session, guest);
       // A backup of a stopped VM also runs QEMU in the state `prelaunch`, and must not be resumed.
       if (status.qmpstatus === 'prelaunch' && status.lock) return power(session, guest, status, 'start');
+      // QEMU outlives the guest until the backup has read the disks.
+      if (status.qmpstatus === 'shutdown' && status.lock === 'backup')
+        throw new ApiError(
+          409,
+          `${guestLabel(guest)} has powered off during its backup. Start it when the backup has ended`,
+        );
       if (status.status === 'running' && isPaused(status)) return power(session, guest, status, 'resume');
       // HA may be about to stop a running guest, and must still get the request.
       const isNeeded = status.status === 'stopped' || status.ha?.managed;

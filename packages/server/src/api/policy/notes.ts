@@ -99,13 +99,22 @@ function guestNotes(services: Services, method: Method, params: Params, caller: 
   });
   // A task has not saved the parameters yet.
   const given = Object.entries(params).map(([key, value]) => [key, String(value)]);
-  const conflicts = netDevicesOf({ ...config, ...Object.fromEntries(given) })
+  const saved: Record<string, string> = { ...config, ...Object.fromEntries(given) };
+  const gatewaysOf = (key: string) =>
+    [saved[key], saved[key.replace('net', 'ipconfig')]].join().match(/(?<=\bgw6?=)[^,]+/g) ?? [];
+  const conflicts = netDevicesOf(saved)
     .filter(({ key }) => key in params || key.replace('net', 'ipconfig') in params)
-    .flatMap(({ bridge, tag, addresses }) =>
+    .flatMap(({ key, bridge, tag, addresses }) =>
       addresses.flatMap(
         (address) =>
           (bridge &&
-            addressConflict(services, caller, { vmid: Number(params.vmid), bridge, tag, address })) ||
+            addressConflict(services, caller, {
+              vmid: Number(params.vmid),
+              bridge,
+              tag,
+              address,
+              gateways: gatewaysOf(key),
+            })) ||
           [],
       ),
     );

@@ -1,9 +1,11 @@
-/** Finds the guests that already have an address that is about to be configured. */
+/** Finds the guests, gateway or node that already have an address that is about to be configured. */
+import { networkInterfaces } from 'node:os';
 import { formatIp, parseIp } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { natBridge, natLeases } from '../../network/nat-bridge.ts';
+import { readRunningOrPending } from '../../network/sdn/config/documents.ts';
 import { readableAllocations } from '../../network/sdn/ipam/state.ts';
 import { salvageConfigFile } from '../core/config/config-file.ts';
 import type { GuestServices } from '../core/guest-services.ts';
@@ -16,6 +18,8 @@ export interface WantedAddress {
   readonly bridge: string;
   readonly tag?: string | undefined;
   readonly address: string;
+  /** The gateways in the guest's own config. */
+  readonly gateways?: readonly string[];
 }
 
 export interface ConflictServices extends Pick<GuestServices, 'store' | 'paths' | 'settings'> {
@@ -59,12 +63,32 @@ function holdersOf(services: ConflictServices, wanted: WantedAddress): number[] 
   );
 }
 
+function isOfGatewayOrNode(
+  services: ConflictServices,
+  { bridge, tag, address, gateways = [] }: WantedAddress,
+): boolean {
+  const nat = natBridge(services);
+  // A VLAN is another network than its bridge.
+  const ofBridge = tag
+    ? []
+    : [
+        nat?.name === bridge ? nat.address : undefined,
+        ...readRunningOrPending(services.store)
+          .subnets.filter(({ vnet }) => vnet === bridge)
+          .map(({ gateway }) => gateway),
+        ...(networkInterfaces()[bridge] ?? []).map((own) => own.address),
+      ];
+  return [...gateways, ...ofBridge].some((other) => other && normalized(other) === normalized(address));
+}
+
 /** Returns a warning if the address is in use. It is no error, because the other guest may be about to give it up. */
 export function addressConflict(
   services: ConflictServices,
   caller: Pick<Caller, 'can'>,
   wanted: WantedAddress,
 ): Text | undefined {
+  if (isOfGatewayOrNode(services, wanted))
+    return msg`[network.gatewayConflict] ${wanted.address} is the address of the gateway or the node on ${wanted.bridge}. A guest with it can cut off the whole network. Choose another address`;
   const holders = holdersOf(services, wanted);
   if (holders.length === 0) return undefined;
   const visible = holders.find((vmid) => caller.can(`/vms/${vmid}`, ['VM.Audit']));

@@ -14,7 +14,7 @@ import {
   savedCertificate,
   savedCertificateConfirm,
 } from '@ryokan/api/methods/node/certificates.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import {
   assertRenewable,
   orderCertificate,
@@ -33,13 +33,17 @@ import {
   type WebCertificate,
   webCertificateLock,
 } from '../../../certificates/web-certificate.ts';
-import { reissueIdentity, replaceAuthority } from '../../../cluster/pki/node-certificate.ts';
+import {
+  certificateFiles,
+  reissueIdentity,
+  replaceAuthority,
+} from '../../../cluster/pki/node-certificate.ts';
 import { readServedCertificate } from '../../../cluster/pki/served-certificate.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { partnerNames } from '../../../sites/documents.ts';
 import { childrenOf } from '../../directory.ts';
-import type { HandlerTable } from '../../handler-table.ts';
+import { type HandlerTable, Reply } from '../../handler-table.ts';
 
 export function certificateHandlers(table: HandlerTable, services: Services): void {
   const { paths, locks } = services;
@@ -95,7 +99,9 @@ export function certificateHandlers(table: HandlerTable, services: Services): vo
       assertNoSiteIsCutOff(services, params);
       const reissue = params.authority ? replaceAuthority : reissueIdentity;
       await locks.with(webCertificateLock, () => reissue(paths.pki, services.settings.node));
-      return null;
+      if (!params.authority) return null;
+      const warning = msg`[certificate.authorityReplaced] The node has a new certificate authority. Import ${certificateFiles(paths.pki).ca} into the browsers and clients that trusted the old one.`;
+      return new Reply(null, withTexts({ warnings: [warning] }));
     },
     {
       plan(params) {

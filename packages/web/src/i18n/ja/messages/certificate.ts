@@ -9,6 +9,8 @@ export const certificate = {
   'certificate.apiRequired': 'DNS プラグインにはプロバイダの指定が必要です。',
   'certificate.authorityExpired': 'このノードの認証局の有効期限が切れています。',
   'certificate.authorityExpires': 'このノードの認証局の有効期限は、あと {0} 日で切れます。',
+  'certificate.authorityReplaced':
+    'ノードの認証局を新しくしました。古い認証局を信頼していたブラウザとクライアントに {0} をインポートしてください。',
   'certificate.authorityPinned':
     'ペアリング済みのサイトが現在の認証局を信頼しているため、接続できなくなるおそれがあります: {0}。「pvenode cert reissue --authority 1 --force 1」を実行してから、「ryokan site invite」と「ryokan site pair」でペアリングし直してください。',
   'certificate.authorityRemedy':
