@@ -6,6 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { every } from '../host/every.ts';
 import { isAlive, processStat } from '../host/process/procfs.ts';
 import { waitUntil } from '../util/wait-until.ts';
+import { currentTask } from './current-task.ts';
 import { heldLocks, whileHolding } from './held-locks.ts';
 import { isGuestLockName, type LockOptions, type Locks } from './locks.ts';
 import type { LockOwner, NodeDb } from './node-db.ts';
@@ -21,6 +22,8 @@ const maxPollDelayMs = 250;
 const defaultTimeoutMs = 10_000;
 /** Minimum time that a background holder gets to clean up and release the lock. */
 const giveWayTimeoutMs = 60_000;
+/** A task that has waited this long for a guest says so in its log. */
+const announceAfterMs = 3000;
 const wantedPollIntervalMs = 100;
 const releaseRetryMs = 1000;
 
@@ -232,11 +235,18 @@ export class NodeLocks implements Locks {
     // The caller's own reservation keeps all others out.
     const held = nestedIn.includes(name) ? [] : nestedIn;
     const rows = new Set<string>();
+    let announceAt = isGuestLockName(name) ? performance.now() + announceAfterMs : Infinity;
     const isTaken = () => {
       const holder = attempt();
       if (!holder) return true;
       const blocked = (isRunLock && held.find(isGuestLockName)) || this.awaitedBy(name, held);
       if (blocked) throw wouldDeadlockError(name, holder, blocked);
+      if (performance.now() >= announceAt) {
+        announceAt = Infinity;
+        currentTask()?.log(
+          msg`[task.waitsForGuest] waiting for another task on this guest: ${taskOf(holder)}`,
+        );
+      }
       for (const row of held.map((lock) => awaitsPrefix(lock) + name)) {
         this.db.lock(row, me);
         rows.add(row);
