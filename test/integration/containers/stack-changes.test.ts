@@ -94,7 +94,7 @@ test(
     await run('fallocate', ['--length', String(Math.floor(bavail * bsize - 1.9 * used)), filler]);
     const startTime = () => inGuest("docker inspect -f '{{.State.StartedAt}}' stack-web-1");
     const before = await startTime();
-    expect(await endOf(await beginChange(2, 1))).toContain('could not go back');
+    expect(await endOf(await beginChange(2, 1))).toMatch(/was not changed.*could not go back.*--snapshot 0/);
     expect(await startTime()).toBe(before);
   },
 );
@@ -160,7 +160,17 @@ test("gives way to the node's shutdown, and is completed after the next start", 
   expect(await endOf(upid)).toContain('the node is shutting down');
   await site.node.down();
   await site.node.up();
-  await expect.poll(() => inGuest('rm data/hold-4; echo done'), patiently).toBe('done\n');
+  await expect.poll(() => inService('$VERSION'), patiently).toBe('4\n');
+  const admin = await site.node.admin();
+  const waiting = await admin.call<string>('POST', `${site.node.path}/lxc/100/snapshot`, {
+    snapname: 'later',
+  });
+  const log = async () =>
+    JSON.stringify(await admin.get(`${site.node.path}/tasks/${encodeURIComponent(waiting)}/log`));
+  await expect
+    .poll(log, { ...patiently, timeout: 30_000 })
+    .toMatch(/waiting for another task on this guest: .*stackapply/);
+  await inGuest('rm data/hold-4');
   expect(await endOfResumption(upid)).toBe('OK');
   expect(await inService('$VERSION')).toBe('4\n');
 });

@@ -87,6 +87,74 @@ test('refuses a new project name, and reverts the files without a snapshot', opt
   expect(await site.ryokan('list site')).toMatch(/^web +running .*team\/web:1/m);
 });
 
+const job = (name: string, volume: string, command = 'trap exit TERM; sleep 9999 & wait') => `version: '3'
+services:
+  ${name}:
+    image: ${registry.forGuests}/nginx:stable
+    restart: always
+    ports: ['8090:80']
+    command: [sh, -c, 'echo up | tee /named/file /anonymous/file; ${command}']
+    volumes: ['${volume}:/named', /anonymous]
+  debug: { image: unused, profiles: [debug] }
+volumes: { ${volume}: {} }
+`;
+
+test('reports a service whose container could not be created', options, async () => {
+  await writeFiles(site.folder, { 'job/compose.yaml': job('web', 's'), 'prod.env': 'KEY=secret\nOLD=1\n' });
+  const { stderr } = await site.attempt('launch job/compose.yaml job --disk 2 --env-file prod.env');
+  expect(stderr).toContain('invalid mount config');
+  expect(await site.ryokan('list job')).toMatch(/^web +stopped /m);
+  await writeFiles(site.folder, { 'job/compose.yaml': job('web', 'store') });
+  const applied = await site.ryokan('apply job job/compose.yaml --snapshot 0 --env-file prod.env --wait 15');
+  expect(applied).toMatch(/^web +running /m);
+});
+
+test('prints only the output of a service, and names the services after a typo', options, async () => {
+  const clean = { code: 0, stderr: '' };
+  expect(await site.attempt('exec job --service web -- cat /named/file')).toMatchObject({
+    ...clean,
+    stdout: 'up\n',
+  });
+  expect(await site.attempt('logs job')).toMatchObject({
+    ...clean,
+    stdout: 'web-1  | /docker-entrypoint.sh: starting sh\nweb-1  | up\n',
+  });
+  expect((await site.attempt('logs job wbe')).code).toBe(1);
+  expect((await site.attempt('exec job --service wbe -- true')).stderr).toContain('Running services: web');
+  expect((await site.attempt('restart job --service debug')).stderr).toContain('can be restarted: web');
+});
+
+test('warns of volumes and variables that a change leaves behind', options, async () => {
+  expect(await site.ryokan('apply job job/compose.yaml --preview')).not.toContain('volume');
+  await writeFiles(site.folder, { 'next/compose.yaml': job('app', 'other'), 'next/.env': 'KEY=example\n' });
+  const preview = await site.ryokan('apply job next/compose.yaml --preview');
+  expect(preview).toMatch(/data in \/named .*name: stack_store'/);
+  expect(preview).toMatch(/data in \/anonymous .*name: [\da-f]{64}'/);
+  expect(preview).toContain('variables of the stack: KEY, OLD.');
+  expect(preview).not.toContain('secret');
+});
+
+test('says to try again during a backup', options, async () => {
+  await site.ryokan('pct set 101 --lock backup');
+  onTestFinished(async () => void (await site.ryokan('pct unlock 101')));
+  expect((await site.attempt('apply job')).stderr).toContain('Try again when the backup has ended');
+});
+
+test('goes back from a service that exits every 12 seconds', options, async () => {
+  await writeFiles(site.folder, { 'job/compose.yaml': job('web', 'store', 'sleep 12; exit 1') });
+  const { stderr } = await site.attempt('apply job job/compose.yaml --snapshot 0');
+  expect(stderr).toContain("previous state again: the service 'web' keeps exiting");
+});
+
+test('forwards the earlier port again after a rollback', options, async () => {
+  await site.ryokan('pct snapshot 101 earlier');
+  await writeFiles(site.folder, { 'job/compose.yaml': job('web', 'store').replace('8090', '8091') });
+  await site.ryokan('apply job job/compose.yaml --snapshot 0');
+  expect(await site.ryokan('port-forward list')).not.toContain('8090');
+  await site.ryokan('pct rollback 101 earlier');
+  expect(await site.ryokan('port-forward list')).toContain('8090');
+});
+
 test('gives each member of a class a copy, and lets her launch another stack', options, async () => {
   await site.ryokan('stop site');
   await site.ryokan('image save site course');

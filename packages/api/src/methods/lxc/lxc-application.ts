@@ -8,6 +8,9 @@ import { Bit, Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
 
+/** How long an updated program or service must stay up. */
+export const defaultWatchSeconds = 20;
+
 export const lxcOutput = defineMethod({
   id: 'lxc.output',
   verb: 'GET',
@@ -72,7 +75,7 @@ export const lxcUpdateImage = defineMethod({
       Type.Integer({
         minimum: 0,
         maximum: 3600,
-        default: 20,
+        default: defaultWatchSeconds,
         description:
           'Seconds for which the new program must stay up. Its service check gets as long, or by default 180 s, and at least its start period.',
       }),

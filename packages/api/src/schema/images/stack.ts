@@ -32,5 +32,15 @@ ${script}`,
   ...args,
 ];
 
-export const composeCommand = (args: readonly string[]): string[] =>
-  stackScript('exec docker compose "$@"', args);
+/** The labels of the project's containers. */
+export const projectLabels = [
+  `com.docker.compose.project.working_dir=${stackFolder}`,
+  'com.docker.compose.oneoff=False',
+];
+
+/** The options that limit `docker ps` to the project's containers. */
+export const projectFilters = projectLabels.map((label) => `--filter label=${label}`).join(' ');
+
+/** Runs `docker compose logs`, without its warnings about the file and the terminal code with which it begins each line. */
+export const logsScript = String.raw`exec bash -o pipefail -c '{ docker compose logs --no-color "$@" 2>&1 >&3 |
+  sed /level=warning/d >&2; } 3>&1 | stdbuf -oL sed "s/^\x1b\[2K//"' stack "$@"`;

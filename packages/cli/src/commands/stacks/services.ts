@@ -1,6 +1,6 @@
 /** Shows the services of a stack, and runs Compose's own commands for `logs` and `exec`. */
 import type { StackService } from '@ryokan/api/methods/guests/stacks.ts';
-import { composeCommand } from '@ryokan/api/schema/images/stack.ts';
+import { logsScript, projectFilters, stackScript } from '@ryokan/api/schema/images/stack.ts';
 import type { ParsedArguments } from '../../arguments.ts';
 import { UsageError } from '../../errors.ts';
 import { singleParam } from '../../local-command.ts';
@@ -72,9 +72,18 @@ export async function printStackLogs(
     ...(singleParam(parsed, 'follow') === '1' ? ['--follow'] : []),
     ...(service ? ['--no-log-prefix', '--', service] : []),
   ];
-  const command = await GuestProcess.start(session, guest, composeCommand(['logs', '--no-color', ...args]));
+  const command = await GuestProcess.start(session, guest, stackScript(logsScript, args));
   return command.wait({ stdout: writerOf(process.stdout), stderr: writerOf(process.stderr) });
 }
 
+/** `docker compose exec` would mix its warnings about the file into the output of the command. */
+const execScript = `service=$1 flags=$2; shift 2
+list() { docker ps ${projectFilters} "$@"; }
+names=$(list --filter "label=com.docker.compose.service=$service" --format '{{.Names}}')
+[ -z "$names" ] || exec docker exec "$flags" "$(echo "$names" | sort -V | head -n 1)" "$@"
+running=$(list --format '{{.Label "com.docker.compose.service"}}' | sort -u | paste -sd ' ')
+printf "the stack has no running service '%s'. Running services: %s\\n" "$service" "\${running:-none}" >&2
+exit 1`;
+
 export const commandInService = (service: string, argv: readonly string[], hasTerminal: boolean): string[] =>
-  composeCommand(['exec', ...(hasTerminal ? [] : ['-T']), '--', service, ...argv]);
+  stackScript(execScript, [service, hasTerminal ? '-it' : '-i', ...argv]);

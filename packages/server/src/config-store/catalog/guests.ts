@@ -20,6 +20,18 @@ const pendingDeletions: readonly PendingDeletion[] = [
 const config = { ...ofGuest, pendingDeletions, shown: { to: ['VM.Audit'] } } as const;
 const resource = { ...setting, onJoin: 'merge', shown: { to: ['Mapping.Audit'], everywhere: true } } as const;
 
+const portForwardFields = {
+  node: Type.String(),
+  proto: Type.String(),
+  port: Type.Integer(),
+  guestPort: Type.Integer(),
+  count: Type.Optional(Type.Integer()),
+  nodeAddress: Type.Optional(Type.String()),
+  uid: Type.Optional(Type.String()),
+  follows: Type.Optional(Type.Boolean()),
+  delegated: Type.Optional(Type.Boolean()),
+};
+
 export const guestDocuments = {
   guestClaim: defineDocument({ path: 'vmlist/{vmid}', ...ofGuest, inJoinPreview: true, file: 'hidden' }),
   vmConfig: defineDocument({ path: 'nodes/{node}/qemu-server/{vmid}.conf', ...config }),
@@ -30,19 +42,9 @@ export const guestDocuments = {
     ...ofGuest,
     shown: { to: ['VM.Audit'] },
     schema: Type.Object({
-      forwards: Type.Array(
-        Type.Object({
-          node: Type.String(),
-          proto: Type.String(),
-          port: Type.Integer(),
-          guestPort: Type.Integer(),
-          count: Type.Optional(Type.Integer()),
-          nodeAddress: Type.Optional(Type.String()),
-          uid: Type.Optional(Type.String()),
-          follows: Type.Optional(Type.Boolean()),
-          delegated: Type.Optional(Type.Boolean()),
-        }),
-      ),
+      forwards: Type.Array(Type.Object(portForwardFields)),
+      /** Forwards that a change of a stack has removed, and when, in seconds since the epoch. A rollback restores them. */
+      dropped: Type.Optional(Type.Array(Type.Object({ ...portForwardFields, droppedAt: Type.Integer() }))),
     }),
     onDamage: 'refuse',
   }),

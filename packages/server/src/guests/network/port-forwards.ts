@@ -273,7 +273,8 @@ const editForwards = (
       const others = (stored?.forwards ?? []).filter(
         (other) => other.node !== removed.node || portKey(other) !== portKey(removed),
       );
-      return others.length + added.length > 0 ? { ...stored, forwards: [...others, ...added] } : null;
+      const count = others.length + added.length + (stored?.dropped?.length ?? 0);
+      return count > 0 ? { ...stored, forwards: [...others, ...added] } : null;
     },
     { author },
   );

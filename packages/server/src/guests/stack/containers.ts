@@ -1,12 +1,13 @@
 /** Reads the state of a stack's containers from Docker, and judges their health. All of it is untrusted. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { StackService } from '@ryokan/api/methods/guests/stacks.ts';
+import { projectLabels } from '@ryokan/api/schema/images/stack.ts';
 import { type Static, Type } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
 import { type Stack, tryScript } from './commands.ts';
-import { projectLabels, stateFolder } from './layout.ts';
+import { stateFolder } from './layout.ts';
 
 const recordSchema = Type.Object({
   /** Name of the Compose project, which is part of the names of its volumes. */
@@ -20,8 +21,23 @@ const recordSchema = Type.Object({
 export type StartRecord = Static<typeof recordSchema>;
 export const startRecordFile = `${stateFolder}/started.json`;
 
+const definedSchema = Type.Array(Type.Object({ name: Type.String(), image: Type.String() }));
+/** The services that must have a container. Unlike the record, this also exists if the first start has failed. */
+export type DefinedServices = Static<typeof definedSchema>;
+export const definedServicesFile = `${stateFolder}/services.json`;
+
+/** Describes a project that is being started, and replaces what the guest has noted about the last start. */
+export interface Expected {
+  readonly lasting: readonly string[];
+  readonly defined: DefinedServices;
+}
+
+/** A service in a crash loop is up most of the time. After this many restarts, it must stay up for a minute. */
+const restartsOfLoop = 3;
+
 const listSchema = Type.Array(
   Type.Object({
+    Id: Type.String(),
     Names: Type.Array(Type.String()),
     Image: Type.String(),
     State: Type.String(),
@@ -46,6 +62,10 @@ export interface StackContainer extends Omit<StackService, 'ports'> {
   readonly ports: readonly (StackService['ports'][number] & { readonly isLoopback: boolean })[];
   /** Infinity from one minute on. */
   readonly uptimeSeconds: number;
+  /** How often Docker has restarted the container after an exit. Read only while it has been up for less than a minute. */
+  readonly restarts: number;
+  /** The service has no container, and `container` is the name of the service. */
+  readonly isMissing?: true;
 }
 
 export interface StackState {
@@ -53,9 +73,19 @@ export interface StackState {
   readonly record: StartRecord | undefined;
 }
 
-/** The service check runs this every minute, and curl costs a fraction of Docker's own client. */
-const stateScript = `[ ! -f ${startRecordFile} ] || read -r record <${startRecordFile} || :; printf '%s\\n' "$record"
-exec curl -fsS --unix-socket /run/docker.sock "$1"`;
+/**
+ * The service check runs this every minute, and curl costs a fraction of Docker's own client. The list lacks the restart
+ * counts, which are needed only if a status is in seconds.
+ */
+const stateScript = String.raw`for file in ${startRecordFile} ${definedServicesFile}; do
+  line=; [ ! -f $file ] || read -r line <$file || :; printf '%s\n' "$line"
+done
+get() { curl -fsS --unix-socket /run/docker.sock "$@"; }
+list=$(get "$1"); printf '%s\n' "$list"
+case $list in *' second'*)
+  get $(printf %s "$list" | grep -oE '"Id":"[0-9a-f]{64}"' | sed -E 's,.*"(.+)",http://docker/containers/\1/json,') |
+    sed -nE 's/^\{"Id":"([0-9a-f]+)".*"RestartCount":([0-9]+).*/\1 \2/p' ;;
+esac`;
 const listUrl = `http://docker/containers/json?all=1&filters=${encodeURIComponent(JSON.stringify({ label: projectLabels }))}`;
 
 export class DockerNotResponding extends RyokanError {
@@ -67,29 +97,55 @@ export class DockerNotResponding extends RyokanError {
   }
 }
 
-/** `lasting` replaces the list of the last start. Throws 'state' if the guest or Docker is not running. */
-export async function readStackState(stack: Stack, lasting?: readonly string[]): Promise<StackState> {
+/** Throws 'state' if the guest or Docker is not running. */
+export async function readStackState(stack: Stack, expected?: Expected): Promise<StackState> {
   const { code, stdout } = await tryScript(stack, stateScript, [listUrl], { maxOutputBytes: 8 * 1024 ** 2 });
-  const state = code === 0 ? parseStackState(stdout, lasting) : undefined;
+  const state = code === 0 ? parseStackState(stdout, expected) : undefined;
   if (state) return state;
   throw new DockerNotResponding(stack.vmid);
 }
 
-export function parseStackState(output: string, lasting?: readonly string[]): StackState | undefined {
-  const [first = '', second = ''] = output.split('\n', 2);
+export function parseStackState(output: string, expected?: Expected): StackState | undefined {
+  const [first = '', second = '', third = '', ...counts] = output.split('\n');
   const record = inspectJson<StartRecord>(recordSchema, first).value;
-  const containers = inspectJson<Listed[]>(listSchema, second)
-    .value?.map((listed) => containerOf(listed, lasting ?? record?.lasting ?? []))
-    .sort((a, b) => a.name.localeCompare(b.name) || a.container.localeCompare(b.container));
-  return containers && { containers, record };
+  const defined = expected?.defined ?? inspectJson<DefinedServices>(definedSchema, second).value ?? [];
+  const restarts = new Map(counts.map((line) => line.split(' ')).map(([id, count]) => [id, Number(count)]));
+  const present = inspectJson<Listed[]>(listSchema, third).value?.map((listed) =>
+    containerOf(listed, expected?.lasting ?? record?.lasting ?? [], restarts.get(listed.Id) || 0),
+  );
+  if (!present) return undefined;
+  const names = new Set(present.map(({ name }) => name));
+  const containers = [
+    ...present,
+    ...defined.filter(({ name }) => !names.has(name)).map(missingContainer),
+  ].sort((a, b) => a.name.localeCompare(b.name) || a.container.localeCompare(b.container));
+  return { containers, record };
 }
 
-function containerOf(listed: Listed, lasting: readonly string[]): StackContainer {
+function missingContainer(service: DefinedServices[number]): StackContainer {
+  const [name, image] = [printable(service.name, 128), printable(service.image)];
+  return {
+    name,
+    container: name,
+    image,
+    state: 'stopped',
+    ports: [],
+    uptimeSeconds: 0,
+    restarts: 0,
+    isMissing: true,
+  };
+}
+
+function containerOf(listed: Listed, lasting: readonly string[], restarts: number): StackContainer {
   const { Names, Image, State, Status, Labels, Ports } = listed;
   const name = printable(String(Labels['com.docker.compose.service']), 128);
   const code = /^(?:Exited|Restarting) \((\d{1,3})\)/.exec(Status)?.[1];
   const health = /\((?:health: )?(healthy|unhealthy|starting)\)$/.exec(Status)?.[1];
+  const uptimeSeconds = /^Up (?!Less)/.test(Status)
+    ? Number(/^Up (\d+) second/.exec(Status)?.[1] ?? Infinity)
+    : 0;
   const stateOf = (): StackService['state'] => {
+    if (State === 'running' && restarts >= restartsOfLoop && uptimeSeconds < 60) return 'restarting';
     if (State === 'running')
       return health === 'healthy' || health === 'unhealthy' || health === 'starting' ? health : 'running';
     if (State === 'restarting') return State;
@@ -106,14 +162,24 @@ function containerOf(listed: Listed, lasting: readonly string[]): StackContainer
     state: stateOf(),
     ...(code === undefined ? {} : { 'exit-code': Number(code) }),
     ports: [...ports.values()].sort((a, b) => a.port - b.port),
-    uptimeSeconds: /^Up Less/.test(Status) ? 0 : Number(/^Up (\d+) second/.exec(Status)?.[1] ?? Infinity),
+    uptimeSeconds,
+    restarts,
   };
 }
 
 export const isLoopbackAddress = (address: string): boolean => /^127\.|^::1$/.test(address);
 
 /** Returns undefined if the container is in order. */
-export function problemOf({ name, state, 'exit-code': code }: StackContainer): Text | undefined {
+export function problemOf({
+  name,
+  state,
+  'exit-code': code,
+  restarts,
+  isMissing,
+}: StackContainer): Text | undefined {
+  if (isMissing) return msg`[stack.missing] the service '${name}' has no container. Apply the project again`;
+  if (state === 'restarting' && code === undefined)
+    return msg`[stack.restarted] the service '${name}' keeps exiting, and has been restarted ${restarts} times`;
   if (state === 'unhealthy') return msg`[stack.unhealthy] the service '${name}' fails its health check`;
   if (state === 'starting')
     return msg`[stack.starting] the service '${name}' has not passed its health check yet`;

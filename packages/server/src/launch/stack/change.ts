@@ -1,5 +1,6 @@
 /** Takes a stack from one state to the next, or back. A `StackRecord` lets a later task continue from any step. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { defaultWatchSeconds } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { recordOutage } from '../../guests/core/outages.ts';
 import { loadGuest, withLockedGuest } from '../../guests/guest.ts';
@@ -22,7 +23,14 @@ import { type Project, resolveProject } from './model.ts';
 import { reachablePorts } from './ports.ts';
 import { discard, type Staged, stage } from './staging.ts';
 import { endBootUnit, recordStart, ServiceFailure, startProject, stopServices } from './start.ts';
-import { ensureRunning, planSnapshot, restartPrevious, revertChange, snapshotStack } from './way-back.ts';
+import {
+  ensureRunning,
+  noSpaceToGoBack,
+  planSnapshot,
+  restartPrevious,
+  revertChange,
+  snapshotStack,
+} from './way-back.ts';
 
 export interface ChangeContext {
   readonly stack: Stack;
@@ -37,9 +45,6 @@ interface ChangePlan extends Pick<StackRecord, 'tags' | 'wasHealthy' | 'waitSeco
   /** The files that were edited in the guest. */
   readonly edits: readonly string[];
 }
-
-/** How long a service without a health check must stay up. */
-const settleSeconds = 10;
 
 /** After this time, users may have been working with the new version for too long to revert their data unasked. */
 const maxRollbackAgeMs = 24 * 3_600_000;
@@ -56,7 +61,12 @@ class Change {
 
   async start(project: Project, offeredPorts: readonly string[]): Promise<void> {
     const { stack, task } = this.context;
-    await startProject(stack, project, { timeoutSeconds: this.record.waitSeconds, settleSeconds }, task);
+    await startProject(
+      stack,
+      project,
+      { timeoutSeconds: this.record.waitSeconds, settleSeconds: defaultWatchSeconds },
+      task,
+    );
     await recordStart(stack, project, offeredPorts);
   }
 
@@ -136,7 +146,12 @@ export function switchOver(context: ChangeContext, plan: ChangePlan): Promise<vo
     withLockedGuest(services, vmid, task, () => space.reserveOnStorages(false, { hasRestorePoint }));
   return reserved(services, vmid, task, async () => {
     const snapshot = plan.takesSnapshot ? await planSnapshot(stack) : undefined;
-    if (snapshot) await reserveSpace(false);
+    if (snapshot)
+      await reserveSpace(false).catch((error: unknown) => {
+        throw error instanceof RyokanError && error.code === 'no-space'
+          ? noSpaceToGoBack(vmid, error.cause ?? error)
+          : error;
+      });
     const record = { ...recordedGuest(services, vmid), began: Date.now(), tags, wasHealthy, waitSeconds };
     const change = new Change(context, await saveRecord(services.paths, { ...record, step: 'stopping' }));
     await change.settle(async () => {

@@ -5,6 +5,7 @@ import { hubMirrorsIn, mergeSettings } from './engine.ts';
 import { findingsOf, type GuestFacts } from './findings.ts';
 import { parseProject } from './model.ts';
 import { reachablePorts, runsOf } from './ports.ts';
+import { volumeFindings } from './volumes.ts';
 
 function projectOf(services: object, stderr = '', rest = {}) {
   const project = parseProject(JSON.stringify({ name: 'stack', services, ...rest }), stderr);
@@ -38,6 +39,24 @@ describe('the checks before the start', () => {
       expect.stringMatching(/there: \/mnt\/photos$/),
       expect.stringContaining('devices: /dev/dri. '),
     ]);
+  });
+
+  it('name a path with backslashes, even if Docker has created it', () => {
+    const project = projectOf({ web: { volumes: [bind('/srv/stack/.\\data', '/d')] } });
+    expect(findingsOf(project, noFacts).map(String)).toEqual([
+      expect.stringContaining('.\\data. Use slashes'),
+    ]);
+  });
+
+  it('name an anonymous volume that another mount replaces, unless that mount is the same volume', () => {
+    const name = 'a'.repeat(64);
+    const web = { volumes: [{ type: 'volume', source: 'data', target: '/data' }] };
+    const findingsWith = (data: object) =>
+      volumeFindings(projectOf({ web }, '', { volumes: { data } }), [
+        { service: 'web', name, target: '/data' },
+      ]);
+    expect(String(findingsWith({ name: 'stack_data' }))).toContain(`name: ${name}`);
+    expect(findingsWith({ name, external: true })).toEqual([]);
   });
 
   it('name a port that two services publish, unless their addresses differ', () => {
@@ -96,9 +115,10 @@ location = "registry-1.docker.io"
 });
 
 describe('the health of a stack', () => {
-  const problemWith = (...containers: [name: string, state: string, status: string][]) => {
+  const problemWith = (...containers: [name: string, state: string, status: string, restarts?: number][]) => {
     const list = containers.map(([name, State, Status]) => {
       return {
+        Id: name,
         Names: [`/${name}`],
         Image: 'a',
         State,
@@ -108,7 +128,9 @@ describe('the health of a stack', () => {
       };
     });
     const record = { project: 'stack', lasting: ['web'], ports: [] };
-    const state = parseStackState(`${JSON.stringify(record)}\n${JSON.stringify(list)}\n`);
+    const lines = [record, [{ name: 'web', image: 'a' }], list].map((value) => JSON.stringify(value));
+    const counts = containers.map(([name, , , restarts = 0]) => `${name} ${restarts}`);
+    const state = parseStackState([...lines, ...counts].join('\n'));
     return String(state && (stackProblem(state) ?? 'healthy'));
   };
 
@@ -128,7 +150,21 @@ describe('the health of a stack', () => {
     expect(problemWith(['web', state, status])).toContain(reason);
   });
 
-  it('fails if the containers have been removed', () => {
-    expect(problemWith()).toBe('no service is running');
+  it.each([
+    ['Up 11 seconds', 3, 'has been restarted 3 times'],
+    ['Up 11 seconds (healthy)', 3, 'has been restarted 3 times'],
+    ['Up 11 seconds', 1, 'healthy'],
+    ['Up About a minute', 9, 'healthy'],
+  ])('judges a service that is %s after %i restarts', (status, restarts, verdict) => {
+    expect(problemWith(['web', 'running', status, restarts])).toContain(verdict);
+  });
+
+  it('fails if a service has no container', () => {
+    expect(problemWith(['db', 'running', 'Up 2 hours'])).toContain("'web' has no container");
+  });
+
+  it('fails if the first start has created no container', () => {
+    const state = parseStackState('\n[{"name":"web","image":"a"}]\n[]\n');
+    expect(String(state && stackProblem(state))).toContain("'web' has no container");
   });
 });

@@ -7,7 +7,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { readStackRecord } from '../../guests/image-update-record.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';
-import { readStackState, type StartRecord, stackProblem } from '../../guests/stack/containers.ts';
+import { readStackState, type StackState, stackProblem } from '../../guests/stack/containers.ts';
 import { detectShutdown } from '../../ha/kept-running.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { printable } from '../../util/text/printable.ts';
@@ -16,12 +16,20 @@ import { untilShutdown } from '../update/until-shutdown.ts';
 import { type ChangeContext, resumeChange, switchOver } from './change.ts';
 import { commit, findEdits } from './commit.ts';
 import { configureEngine, waitForEngine } from './engine.ts';
-import { findingsOf, keptFinding, readGuestFacts } from './findings.ts';
+import { findingsOf, keptFinding, readGuestFacts, variablesFinding } from './findings.ts';
 import { provideImages } from './images.ts';
 import { type Project, resolveProject } from './model.ts';
 import { reachablePorts, StackPorts } from './ports.ts';
 import { discard, readProjectFiles, type Staged, stage } from './staging.ts';
-import { containersMatchFiles, failureFile, recordStart, ServiceFailure, startProject } from './start.ts';
+import {
+  containersMatchFiles,
+  failureFile,
+  recordServices,
+  recordStart,
+  ServiceFailure,
+  startProject,
+} from './start.ts';
+import { readUsedVolumes, volumeFindings } from './volumes.ts';
 
 export type DeployRequest = Omit<ParamsOf<typeof stackApply>, 'node' | 'vmid'>;
 
@@ -52,10 +60,11 @@ export async function checkProject(
   stack: Stack,
   caller: Caller,
   staged: Staged,
-  record: StartRecord | undefined,
+  state: StackState | undefined,
   forward?: boolean,
 ): Promise<Checked> {
   const project = await resolveProject(stack, staged);
+  const record = state?.record;
   if (record && record.project !== project.name)
     throw new ParameterError({
       compose: msg`[stack.renamed] the project would be renamed to '${printable(project.name)}', and its services would get new, empty volumes. Keep its name with the line 'name: ${printable(record.project)}'`,
@@ -63,7 +72,13 @@ export async function checkProject(
   const ports = new StackPorts(stack, caller, project, record?.ports ?? [], forward);
   const facts = await readGuestFacts(stack, staged, project);
   const kept = staged.kept.length > 0 ? [keptFinding(staged.kept)] : [];
-  return { project, ports, warnings: [...kept, ...findingsOf(project, facts), ...(await ports.findings())] };
+  const volumes = state ? volumeFindings(project, await readUsedVolumes(stack)) : [];
+  const variables = staged.replacedVariables.length > 0 ? [variablesFinding(staged.replacedVariables)] : [];
+  return {
+    project,
+    ports,
+    warnings: [...kept, ...volumes, ...variables, ...findingsOf(project, facts), ...(await ports.findings())],
+  };
 }
 
 /** Throws a ParameterError only before anything has been started. */
@@ -119,7 +134,7 @@ async function deployFiles(context: ChangeContext, client: LaunchClient, request
   const state = isFirst ? undefined : await readStackState(stack);
   const staged = await stage(stack, request, files['compose-env']);
   try {
-    const checked = await checkProject(stack, client.caller, staged, state?.record, request.forward);
+    const checked = await checkProject(stack, client.caller, staged, state, request.forward);
     for (const warning of checked.warnings) task.warn(warning);
     if (onlyForwards(request)) return await checked.ports.apply(task);
     const deployment = { ...checked, ...context, client, request, staged };
@@ -138,7 +153,7 @@ async function startFirst(deployment: Deployment): Promise<void> {
   const { stack, project, staged, task } = deployment;
   try {
     task.log(msg`[stack.waitingForDocker] waiting for Docker`);
-    await waitForEngine(stack);
+    await Promise.all([waitForEngine(stack), recordServices(stack, project)]);
     // The files are committed even if a pull fails, so that the user can correct them in the guest.
     await provideImages({ ...deployment, refresh: false, isChange: false }).finally(() =>
       commit(stack, staged),

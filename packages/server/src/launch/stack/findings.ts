@@ -67,13 +67,17 @@ xargs -0r sh -c 'for path; do [ -e "$path" ] || printf "%s\\0" "$path"; done' sh
   };
 }
 
+const isWindowsPath = (path: string): boolean => path.includes('\\');
+const shownPath = (path: string): string =>
+  path.startsWith(`${stackFolder}/`) ? `./${posix.relative(stackFolder, path)}` : path;
+
 function pathFindings(project: Project, { missingPaths }: GuestFacts): (Text | false)[] {
   const missing = (wanted: UsedPath['kind']) =>
     usedPaths(project)
-      .filter(({ path, kind }) => kind === wanted && missingPaths.has(path))
-      .map(({ path }) =>
-        path.startsWith(`${stackFolder}/`) ? `./${posix.relative(stackFolder, path)}` : path,
-      );
+      .filter(({ path, kind }) => kind === wanted && missingPaths.has(path) && !isWindowsPath(path))
+      .map(({ path }) => shownPath(path));
+  // Docker creates these at the first start, so they are wrong even if they exist.
+  const windowsPaths = usedPaths(project).flatMap(({ path }) => (isWindowsPath(path) ? shownPath(path) : []));
   const [files, devices] = [missing('file'), missing('device')];
   // A missing folder inside the project is how most files ask for a place for their data.
   const folders = missing('folder').filter((path) => path.startsWith('/'));
@@ -82,6 +86,8 @@ function pathFindings(project: Project, { missingPaths }: GuestFacts): (Text | f
       msg`[stack.missingFiles] These files do not exist in the guest, and Docker would create folders in their place: ${listed(files)}. Put them into the project's folder.`,
     folders.length > 0 &&
       msg`[stack.missingFolders] These folders will start empty on the guest's disk, because the node's folders are not visible there: ${listed(folders)}`,
+    windowsPaths.length > 0 &&
+      msg`[stack.backslashes] A backslash does not separate folders in the guest, so Docker mounts an empty folder instead of your files: ${listed(windowsPaths)}. Use slashes, as in ./data.`,
     devices.length > 0 &&
       msg`[stack.missingDevices] The guest does not have these devices: ${listed(devices)}. Pass them to it with the option 'device' or 'vpn'.`,
   ];
@@ -109,6 +115,9 @@ function portFindings(project: Project, { usedPorts }: GuestFacts): (Text | fals
 
 export const keptFinding = (paths: readonly string[]): Text =>
   msg`[stack.keptInGuest] These have changed in the guest, so your copies are not used: ${listed(paths)}. To replace a file, use 'ryokan cp'.`;
+
+export const variablesFinding = (names: readonly string[]): Text =>
+  msg`[stack.variablesReplaced] Your .env changes or removes these variables of the stack: ${listed(names)}. If their present values come from another file, specify it with --env-file.`;
 
 export function findingsOf(project: Project, facts: GuestFacts): Text[] {
   const { unsetVariables, networks = {} } = project;

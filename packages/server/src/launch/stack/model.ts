@@ -3,7 +3,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { type Static, type TSchema, Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorSummary, type Stack, tryScript } from '../../guests/stack/commands.ts';
-import { isLoopbackAddress } from '../../guests/stack/containers.ts';
+import { type Expected, isLoopbackAddress } from '../../guests/stack/containers.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
 import { type Staged, withStagedFiles } from './staging.ts';
@@ -18,6 +18,8 @@ const serviceSchema = Type.Object({
   build: Optional(Type.Object({})),
   pull_policy: text(),
   restart: text(),
+  scale: Optional(Type.Integer()),
+  deploy: Optional(Type.Object({ replicas: Optional(Type.Integer()) })),
   healthcheck: Optional(Type.Object({})),
   ports: list(Type.Object({ host_ip: text(), target: Type.Integer(), published: text(), protocol: text() })),
   volumes: list(Type.Object({ type: text(), source: text(), target: text() })),
@@ -98,6 +100,13 @@ export const lastingServices = ({ services }: Project): string[] =>
       ({ restart = '', ports, healthcheck }) => /^(?:always|unless)/.test(restart) || ports || healthcheck,
     )
     .map(({ name }) => name);
+
+export const expectedOf = (project: Project): Expected => ({
+  lasting: lastingServices(project),
+  defined: project.services
+    .filter(({ scale, deploy }) => (scale ?? deploy?.replicas) !== 0)
+    .map(({ name, image = '' }) => ({ name, image })),
+});
 
 export const externalNames = (resources: Project['volumes'] = {}): string[] =>
   Object.entries(resources).flatMap(([key, { name = key, external }]) => (external ? name : []));

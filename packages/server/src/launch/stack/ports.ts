@@ -14,6 +14,7 @@ import {
 } from '../../guests/network/port-forwards.ts';
 import { portRangeOfGuest } from '../../guests/network/port-ranges.ts';
 import type { Stack } from '../../guests/stack/commands.ts';
+import { rememberDroppedForward } from '../../guests/stack/dropped-forwards.ts';
 import type { NodePort } from '../../network/port-rules.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { listed } from './findings.ts';
@@ -138,6 +139,7 @@ export class StackPorts {
       const { guestPort: port, proto, count = 1 } = forward;
       if (this.rights?.delegated && !forward.delegated) continue;
       if (!portsOf({ port, proto, count }).every((one) => dropped.has(labelOf(one)))) continue;
+      await rememberDroppedForward(services, forward, task.user);
       await removePortForward(services, forward, task.user);
       task.log(msg`[stack.unforwarded] port ${String(forward.port)} of the node is no longer forwarded`);
     }

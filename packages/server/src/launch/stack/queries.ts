@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { StackService, stackLogs, stackPreview } from '@ryokan/api/methods/guests/stacks.ts';
+import { logsScript } from '@ryokan/api/schema/images/stack.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -12,6 +13,7 @@ import { type ConnectionCaller, nodeHostForCaller } from '../../guests/network/c
 import { forServices, isStack, runScript, type Stack } from '../../guests/stack/commands.ts';
 import { readStackState } from '../../guests/stack/containers.ts';
 import { checkProject } from './deploy.ts';
+import { listed } from './findings.ts';
 import { nodePortOf } from './ports.ts';
 import { discard, type ProjectFiles, readProjectFiles, stage } from './staging.ts';
 import { failureFile } from './start.ts';
@@ -37,16 +39,18 @@ export async function listServices(stack: Stack, caller: ConnectionCaller): Prom
     findLoginAddress(services, vmid),
     nodeHostForCaller(services, caller),
   ]);
-  return containers.map(({ uptimeSeconds: _uptime, ports, ...service }) => ({
-    ...service,
-    ports: ports.map(({ isLoopback, ...port }) => {
-      if (isLoopback) return port;
-      const nodePort = nodePortOf(stack, port);
-      const host = nodePort ? nodeHost : own?.address;
-      const address = host && `${host.includes(':') ? `[${host}]` : host}:${nodePort ?? port.port}`;
-      return { ...port, ...(nodePort ? { 'node-port': nodePort } : {}), ...(address ? { address } : {}) };
+  return containers.map(
+    ({ uptimeSeconds: _uptime, restarts: _restarts, isMissing: _isMissing, ports, ...service }) => ({
+      ...service,
+      ports: ports.map(({ isLoopback, ...port }) => {
+        if (isLoopback) return port;
+        const nodePort = nodePortOf(stack, port);
+        const host = nodePort ? nodeHost : own?.address;
+        const address = host && `${host.includes(':') ? `[${host}]` : host}:${nodePort ?? port.port}`;
+        return { ...port, ...(nodePort ? { 'node-port': nodePort } : {}), ...(address ? { address } : {}) };
+      }),
     }),
-  }));
+  );
 }
 
 export function readLogs(
@@ -56,10 +60,18 @@ export function readLogs(
   const options = { maxOutputBytes: 512 * 1024 };
   if (failed) return runScript(stack, `[ ! -f ${failureFile} ] || cat ${failureFile}`, [], options);
   const args = [`--tail=${lines}`, ...(service ? ['--no-log-prefix', service] : [])];
-  return runScript(stack, 'docker compose logs --no-color "$@"', args, options);
+  return runScript(stack, logsScript, args, options);
 }
 
 export async function restartService(stack: Stack, service: string): Promise<void> {
+  const { containers } = await readStackState(stack);
+  const names = containers.flatMap(({ name, isMissing }) => (isMissing ? [] : name));
+  // Compose does nothing, and succeeds, for a service without a container.
+  if (!names.includes(service))
+    throw new RyokanError(
+      'not-found',
+      msg`[stack.noSuchService] stack ${stack.vmid} has no container for the service '${service}'. Check its name and its profile. These services can be restarted: ${listed(names) || '-'}`,
+    );
   await runScript(stack, 'docker compose restart --no-deps "$1"', [service], forServices);
 }
 
@@ -69,10 +81,10 @@ export async function previewChange(
   files: ProjectFiles,
 ): Promise<ResultOf<typeof stackPreview>> {
   const { createPatch } = await import('diff');
-  const [present, { record }] = await Promise.all([readProjectFiles(stack), readStackState(stack)]);
+  const [present, state] = await Promise.all([readProjectFiles(stack), readStackState(stack)]);
   const staged = await stage(stack, files, present['compose-env']);
   try {
-    const { warnings } = await checkProject(stack, caller, staged, record);
+    const { warnings } = await checkProject(stack, caller, staged, state);
     const changes = staged.changed.map((path) => {
       const key = path === staged.composeName ? 'compose' : path === '.env' ? 'compose-env' : undefined;
       const text = key && staged.texts[key];

@@ -11,7 +11,7 @@ import { keyedDigest } from '../../config-store/digest.ts';
 import { putFiles, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
 import { stateFolder } from '../../guests/stack/layout.ts';
 import { leaveOutConflicts, maxListedPaths, pathsOf, runFileScript } from './file-scripts.ts';
-import { withAddedVariables } from './variables.ts';
+import { replacedVariables, withAddedVariables } from './variables.ts';
 
 export type ProjectFiles = Omit<ParamsOf<typeof stackPreview>, 'node' | 'vmid'>;
 
@@ -23,6 +23,8 @@ export interface Staged {
   readonly changed: readonly string[];
   /** The files and folders that were left out, because they have changed in the guest too. */
   readonly kept: readonly string[];
+  /** The variables that the `.env` of the user's folder changes or removes. */
+  readonly replacedVariables: readonly string[];
 }
 
 /** Sets `name` to the Compose file of the project, or of the folder `$1`. */
@@ -98,6 +100,7 @@ export async function stage(stack: Stack, files: ProjectFiles, presentEnv: strin
     texts: { compose, 'compose-env': env },
     changed: pathsOf(changed),
     kept: pathsOf(kept),
+    replacedVariables: sync && sentEnv !== undefined ? replacedVariables(presentEnv, sentEnv) : [],
   };
 }
 

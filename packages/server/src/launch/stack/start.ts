@@ -5,6 +5,8 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { GuestCommandTimeout } from '../../guests/exec/run.ts';
 import { errorSummary, forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
 import {
+  definedServicesFile,
+  type Expected,
   problemOf,
   readStackState,
   type StackContainer,
@@ -15,7 +17,7 @@ import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { rememberStartedFiles } from './commit.ts';
-import { externalNames, lastingServices, type Project } from './model.ts';
+import { expectedOf, externalNames, lastingServices, type Project } from './model.ts';
 
 /** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
 export const failureFile = `${stateFolder}/failure.log`;
@@ -78,14 +80,14 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
   task.log(msg`[stack.startingServices] starting the services`);
   const began = performance.now();
   const timeout = patience.timeoutSeconds * 1000;
-  const lasting = lastingServices(project);
+  const expected = expectedOf(project);
   const result = await tryScript(stack, composeUp, [], { timeout, maxOutputBytes: 16_384 }).catch(
     (error: unknown) => {
       if (!(error instanceof GuestCommandTimeout)) throw error;
     },
   );
   if (result && result.code !== 0) {
-    const { containers } = await readStackState(stack, lasting);
+    const { containers } = await readStackState(stack, expected);
     const culprit = containers.find(({ container }) => result.stderr.includes(`container ${container} `));
     const failed =
       culprit ?? containers.find(({ name }) => result.stderr.includes(`service "${name}" didn't`));
@@ -93,42 +95,54 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
     throw await failureOf(stack, failed, text);
   }
   const timeoutSeconds = Math.max(0, timeout - (performance.now() - began)) / 1000;
-  await waitForHealth(stack, lasting, { ...patience, timeoutSeconds }, task);
+  await waitForHealth(stack, expected, { ...patience, timeoutSeconds }, task);
+}
+
+const writeJson = (stack: Stack, file: string, value: object) =>
+  runScript(stack, 'cat >"$1.new"; mv "$1.new" "$1"', [file], { input: `${JSON.stringify(value)}\n` });
+
+/** From now on, the service check fails if one of the project's services has no container. */
+export async function recordServices(stack: Stack, project: Project): Promise<void> {
+  await writeJson(stack, definedServicesFile, expectedOf(project).defined);
 }
 
 /** Notes what has become healthy, for the service check and the next change. */
 export async function recordStart(stack: Stack, project: Project, ports: readonly string[]): Promise<void> {
   const record: StartRecord = { project: project.name, lasting: lastingServices(project), ports: [...ports] };
   await rememberStartedFiles(stack);
-  await runScript(stack, `cat >${startRecordFile}.new; mv ${startRecordFile}.new ${startRecordFile}`, [], {
-    input: `${JSON.stringify(record)}\n`,
-  });
+  await Promise.all([recordServices(stack, project), writeJson(stack, startRecordFile, record)]);
 }
 
 export async function waitForHealth(
   stack: Stack,
-  lasting: readonly string[] | undefined,
+  expected: Expected | undefined,
   { timeoutSeconds, settleSeconds }: Patience,
   task: TaskContext,
 ): Promise<void> {
   const firstRestarts = new Map<string, number>();
-  const hasFailed = ({ container, state }: StackContainer): boolean => {
-    if (state !== 'restarting') return state === 'stopped' || state === 'unhealthy';
+  const hasFailed = ({ container, state, restarts, uptimeSeconds }: StackContainer): boolean => {
+    if (state === 'stopped' || state === 'unhealthy') return true;
+    if (state !== 'restarting' && restarts === 0) return false;
     const first = firstRestarts.get(container) ?? performance.now();
     firstRestarts.set(container, first);
-    return performance.now() - first > restartGraceMs;
+    const lastStart = performance.now() - uptimeSeconds * 1000;
+    return state === 'restarting' && lastStart - first > restartGraceMs;
   };
   const isPending = (one: StackContainer) =>
     problemOf(one) !== undefined ||
-    (one.state === 'running' && one.uptimeSeconds < (firstRestarts.has(one.container) ? 15 : settleSeconds));
+    (one.state === 'running' &&
+      one.uptimeSeconds < Math.max(settleSeconds, firstRestarts.has(one.container) ? 15 : 0));
+  const deadline = performance.now() + timeoutSeconds * 1000;
   let pending: StackContainer[] = [];
   const check = async () => {
-    const { containers } = await readStackState(stack, lasting);
+    const { containers } = await readStackState(stack, expected);
     const failed = containers.filter(hasFailed);
     // A container that was never started only waits for the one that has failed.
     const culprit = failed.find((one) => one.state !== 'stopped' || 'exit-code' in one) ?? failed[0];
     if (culprit) throw await failureOf(stack, culprit);
     pending = containers.filter(isPending);
+    const late = performance.now() > deadline && pending.find(problemOf);
+    if (late) throw await failureOf(stack, late);
     const names = pending.map(({ name }) => name).join(', ');
     if (names)
       task.progress(1 - pending.length / containers.length, msg`[stack.waitingFor] waiting for ${names}`);
@@ -137,7 +151,8 @@ export async function waitForHealth(
   const options = {
     intervalMs: 250,
     maxIntervalMs: 1000,
-    timeoutMs: timeoutSeconds * 1000,
+    // A short time limit must not fail services that are up and are only being watched.
+    timeoutMs: (timeoutSeconds + settleSeconds) * 1000,
     signal: stack.signal,
   };
   if (!(await waitUntil(check, options))) throw await failureOf(stack, pending.find(problemOf) ?? pending[0]);
@@ -152,7 +167,7 @@ async function failureOf(
     (failed && problemOf(failed)) ??
     otherwise ??
     msg`[stack.notSettled] the services did not stay up in time`;
-  if (!failed) return new ServiceFailure(text, '');
+  if (!failed || failed.isMissing) return new ServiceFailure(text, '');
   const checks = '{{with .State.Health}}{{range .Log}}{{.Output}}{{end}}{{end}}';
   const script = `docker logs --tail 20 -- "$1" 2>&1; docker inspect -f '${checks}' -- "$1" | grep . | tail -n 3`;
   const { stdout } = await tryScript(stack, script, [failed.container], { maxOutputBytes: 16_384 });

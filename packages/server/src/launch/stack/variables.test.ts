@@ -1,6 +1,6 @@
 import { variablesHeading } from '@ryokan/api/schema/images/stack.ts';
 import { expect, it } from 'vitest';
-import { withAddedVariables } from './variables.ts';
+import { replacedVariables, withAddedVariables } from './variables.ts';
 
 const added = (lines: string) => `${variablesHeading}\n${lines}\n`;
 const present = `KEY=example\n${added('KEY="real"\nZONE="a"')}`;
@@ -17,4 +17,12 @@ it.each([
 
 it('adds nothing to a file without variables of --env', () => {
   expect(withAddedVariables('A=1\n', 'A=2')).toBe('A=2');
+});
+
+it.each([
+  ['changed and removed variables', 'A=1\nB=2\nC=3\n', 'A="1"\r\nB=9\r\nD=4\r\n', ['B', 'C']],
+  ['no line of a quoted value', 'KEY="first\nc2VjcmV0=\n"\n', '', ['KEY']],
+  ['no variable that --env sets or keeps', present, `KEY=example\n${added('ZONE="b"')}`, []],
+])('names %s as replaced', (_title, before, sent, expected) => {
+  expect(replacedVariables(before, sent)).toEqual(expected);
 });

@@ -23,3 +23,27 @@ export function withAddedVariables(presentText: string, sentText: string): strin
   if (lines.length === 0) return file;
   return `${file.replace(/[^\n]$/, '$&\n')}${variablesHeading}\n${lines.join('\n')}\n`;
 }
+
+/** Consumes a quoted value as a whole, because one of its lines can look like an assignment. */
+const assignment =
+  /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:"((?:\\[\s\S]|[^"\\])*)"|'((?:\\'|[^'])*)'|(.*))/gm;
+
+const valuesOf = (text: string) =>
+  new Map(
+    text
+      .replaceAll('\r\n', '\n')
+      .matchAll(assignment)
+      .map(([, name = '', double, single, plain = '']) => [
+        name,
+        double ?? single ?? plain.replace(/ #.*/, '').trim(),
+      ]),
+  );
+
+/** Returns the names of the variables that `sentText` changes or removes, except those that it sets with `--env`. */
+export function replacedVariables(presentText: string, sentText: string): string[] {
+  const next = valuesOf(withAddedVariables(presentText, sentText));
+  const explicit = valuesOf(split(sentText).added);
+  return [...valuesOf(presentText)].flatMap(([name, value]) =>
+    next.get(name) === value || explicit.has(name) ? [] : name,
+  );
+}

@@ -1,5 +1,5 @@
 /** Takes the snapshot before a stack is changed, and returns the stack to it. */
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { defaultStackWaitSeconds } from '@ryokan/api/methods/guests/stacks.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { holdRunningShare } from '../../guests/core/quota/restart.ts';
@@ -21,12 +21,27 @@ import { composeCreate, stopServices, waitForHealth } from './start.ts';
 /** On a folder, each snapshot is a full copy, so they must not pile up. */
 const snapshotLifetime = '7d';
 
+export const noSpaceToGoBack = (vmid: number, cause: unknown): RyokanError =>
+  new RyokanError(
+    'no-space',
+    msg`[stack.noSpaceToGoBack] stack ${vmid} was not changed, because a failed change could not go back: ${textOf(cause)}. Free some space, or back the guest up and repeat the change with --snapshot 0`,
+    { cause },
+  );
+
 /** Returns the name for the snapshot. Throws if it cannot be taken. */
 export async function planSnapshot({ services, vmid }: Stack): Promise<string> {
   const { driver, config } = loadGuest(services, vmid);
   const name = restorePointName(config.snapshots);
   await assertCanSnapshot(services, driver, vmid, name).catch((cause: unknown) => {
-    if (!(cause instanceof RyokanError && cause.code === 'unsupported')) throw cause;
+    if (!(cause instanceof RyokanError)) throw cause;
+    if (cause.code === 'no-space') throw noSpaceToGoBack(vmid, cause);
+    if (cause.code === 'locked' && config.properties.lock === 'backup')
+      throw new RyokanError(
+        'locked',
+        msg`[stack.inBackup] stack ${vmid} was not changed, because it is being backed up. Try again when the backup has ended`,
+        { cause },
+      );
+    if (cause.code !== 'unsupported') throw cause;
     throw new ParameterError({
       snapshot: msg`[stack.noSnapshots] the storage of guest ${vmid} has no snapshots, so its data could not go back. Back the guest up, and repeat the action with 'snapshot' set to 0`,
     });

@@ -34,6 +34,7 @@ import {
 } from '../../../guests/core/snapshots/snapshot.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
+import { restoreDroppedForwards } from '../../../guests/stack/dropped-forwards.ts';
 import { requestHaStart, startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import { deletedSnapshot } from '../../consequences/snapshots.ts';
@@ -115,9 +116,12 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       const section = () => sectionOf(read(vmid).file, snapname);
       // If the snapshot includes memory, always resume the guest from it. A start by HA would boot it instead.
       const hasMemory = snapshots.supportsMemory && section().vmstate !== undefined;
-      if (!hasMemory && !start) return rollbackGuest(services, driver, vmid, snapname, task, params);
-      holdRunningShare(services, vmid, { wasRunning: driver.lifecycle.isRunning(services.paths, vmid) });
+      const starts = hasMemory || start;
+      if (starts)
+        holdRunningShare(services, vmid, { wasRunning: driver.lifecycle.isRunning(services.paths, vmid) });
       await rollbackGuest(services, driver, vmid, snapname, task, params);
+      await restoreDroppedForwards(services, vmid, snapname, task);
+      if (!starts) return;
       if (!hasMemory && (await startThroughHa(services.store, vmid, task))) return;
       await withLockedGuest(services, { type, vmid }, task, async (guest) => {
         await requestHaStart(services.store, vmid, task);

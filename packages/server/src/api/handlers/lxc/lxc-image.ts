@@ -2,7 +2,7 @@
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
+import { defaultWatchSeconds, lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
@@ -30,7 +30,6 @@ type Params = ParamsOf<typeof lxcUpdateImage>;
 
 /** A new version may convert its data before it serves requests. */
 const defaultCheckSeconds = 180;
-const defaultWaitSeconds = 20;
 
 function wantedImage(services: Services, { vmid, reference, ostemplate }: Params) {
   if (ostemplate !== undefined && reference === undefined) return { template: ostemplate };
@@ -81,7 +80,7 @@ export function lxcImageHandler(table: HandlerTable, services: Services): void {
         `shuts down CT ${vmid}, takes a snapshot or backup, and replaces its root file system`,
       ),
     async run(params, task) {
-      const { vmid, wait: waitSeconds = defaultWaitSeconds, 'keep-data': keepsData = true } = params;
+      const { vmid, wait: waitSeconds = defaultWatchSeconds, 'keep-data': keepsData = true } = params;
       if (params.resume) return resumeImageUpdate(services, vmid, task);
       const hasShutdownBegun = detectShutdown(services.paths);
       const image = await provideNewImage(services, params, task);
