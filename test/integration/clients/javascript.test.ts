@@ -33,6 +33,9 @@ describe('proxmox-api', () => {
     proxmoxApi({
       host: '127.0.0.1',
       port: node.port,
+      // The library's own undici 6 sends no request with a body on Node.js 26.
+      // @ts-expect-error Its types of FormData differ, which it never sends.
+      fetch,
       ...('password' in login
         ? { username: 'admin@pve', password: login.password }
         : { tokenID: login.token, tokenSecret: login.secret }),

@@ -147,7 +147,7 @@ export function secretAttempts(node: string, server: string, port: number): Requ
       `${node}/launch`,
       { image: 'local:vztmpl/good.tar', name: 'launched', ...noProject, env: [`A=${marker('launchEnv')}`] },
     ],
-    ['PUT', `${vm}/config`, { cipassword: undefined }],
+    ['PUT', `${vm}/config`, { cipassword: undefined, check: undefined }],
     ['POST', `${node}/stacks/102/preview`, {}],
     ['POST', `${node}/stacks/102/apply`, {}],
     ['PUT', `${vm}/sendkey`, {}],
