@@ -23,8 +23,8 @@ const sshAfterBoot = (target: string, command: string) =>
   waitFor(() => ssh(target, command).catch(() => undefined), { timeout: 180, every: 1000, what: target });
 
 /** Debian 13's ssh-keyscan also prints comments on stdout. */
-async function hostKeyOf(address: string): Promise<string | undefined> {
-  const key = /^[^#\s]+ \S+ (\S+)$/m.exec(await lab.run('ssh-keyscan', '-T20', address))?.[1];
+async function hostKeyOf(address: string, type = 'ed25519'): Promise<string | undefined> {
+  const key = /^[^#\s]+ \S+ (\S+)$/m.exec(await lab.run('ssh-keyscan', '-T20', `-t${type}`, address))?.[1];
   expect(key).toBeDefined();
   return key;
 }
@@ -83,7 +83,8 @@ test('gives a clone its own host key, and applies a new user and a static addres
   expect(await ssh(`ann@${address}`, 'ip route')).toContain(`default via ${gateway}`);
   expect(await ssh(`root@${address}`, 'cat note; grep ^ann /etc/shadow')).toMatch(/^cloned\nann:\$/);
   expect(await ssh(`root@${address}`, 'ps -o args | grep -c "[-]sh$" || true')).toBe('0');
-  expect(await hostKeyOf(address)).not.toBe(await hostKeyOf(original));
+  for (const type of ['ed25519', 'ecdsa'])
+    expect(await hostKeyOf(address, type)).not.toBe(await hostKeyOf(original, type));
   // Without the agent, this presses the ACPI power button.
   await cli('qm shutdown 110');
 }, 600_000);

@@ -76,19 +76,25 @@ sed -i '/^# From DHCP$/,$d' /etc/resolv.conf
 { echo '# From DHCP'; for server in $dns; do echo "nameserver $server"; done; } >>/etc/resolv.conf
 `;
 
-/** The key is stored in OpenSSH's place and format, where Ryokan and other tools renew the identity of a copy. */
+/**
+ * The keys are stored in OpenSSH's place and format, where Ryokan and other tools renew the identity of a copy.
+ * Debian 12's Dropbear offers RSA even without such a key, and aborts if the client chooses it. Clients written in Go,
+ * such as Packer, prefer RSA to Ed25519, but ECDSA to both.
+ */
 const startSsh = script`
-key=/etc/ssh/ssh_host_ed25519_key
-rm -f /run/host-key
 umask 077
-if ! dropbearconvert openssh dropbear $key /run/host-key 2>/dev/null; then
-  dropbearkey -t ed25519 -f /run/host-key 2>/dev/null | grep ^ssh- >$key.pub
-  dropbearconvert dropbear openssh /run/host-key $key 2>/dev/null
+for type in ed25519 ecdsa; do
+  key=/etc/ssh/ssh_host_"$type"_key
+  converted=/run/host-key-$type
+  rm -f $converted
+  dropbearconvert openssh dropbear $key $converted 2>/dev/null && continue
+  dropbearkey -t $type -f $converted 2>/dev/null | grep -E '^(ssh|ecdsa)-' >$key.pub
+  dropbearconvert dropbear openssh $converted $key 2>/dev/null
   chmod 644 $key.pub
   sync $key $key.pub /etc/ssh
-fi
+done
 umask 022
-exec dropbear -F -r /run/host-key -P /run/dropbear.pid
+exec dropbear -F -r /run/host-key-ed25519 -r /run/host-key-ecdsa -P /run/dropbear.pid
 `;
 
 /** Applies what Ryokan writes to a cloud-init drive of type nocloud or configdrive2. Other directives are ignored. */
