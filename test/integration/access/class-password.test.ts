@@ -15,7 +15,7 @@ let lab: ContainerLab;
 
 beforeAll(async () => {
   await ensureTiny();
-  lab = await openContainerLab('classpw', {});
+  lab = await openContainerLab('classpw', { natBridge: true, controlGroups: true });
 });
 afterAll(() => lab?.close());
 
