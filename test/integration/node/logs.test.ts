@@ -61,7 +61,9 @@ test('the timeline of a guest joins its tasks, changes and HA decisions, and sur
   await node.up();
   admin = await node.admin();
   const text = await printed();
-  expect(text).toMatch(/qmcreate 100: OK.*VM 100 was created.*VM 100 was changed \(admin@pve\).*adding new/s);
+  // The config is created just before its task starts, which may be in the same second or in the next.
+  for (const first of ['qmcreate 100: OK', 'VM 100 was created'])
+    expect(text).toMatch(new RegExp(`${first}.*VM 100 was changed \\(admin@pve\\).*adding new`, 's'));
   expect(text).toMatch(/ -memory: 64\n.* \+memory: 128\n/s);
   expect(text).not.toContain('not-for-everyone');
 });
