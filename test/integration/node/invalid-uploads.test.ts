@@ -118,7 +118,8 @@ describe('upload', () => {
     );
     connection.socket.write(body.subarray(0, body.length / 2));
     await sleep(700);
-    expect((await storedFiles(node)).length, 'the file should be on its way').toBe(before.length + 1);
+    const added = (await storedFiles(node)).filter((name) => !before.includes(name));
+    expect(added, 'the file should be on its way').toHaveLength(1);
     connection.socket.destroy();
     await waitForFileCleanup(node, before);
     expect(await admin.get(`${node.path}/tasks`)).toHaveLength(tasks.length);

@@ -170,7 +170,8 @@ function store(stream: Readable, request: IncomingMessage, path: string): Promis
     const onClose = () => {
       if (!request.complete) fail(aborted());
     };
-    if (request.destroyed && !request.complete) return fail(aborted());
+    // The part may have failed while the daemon was checking the request, and then emits no further event.
+    if (stream.destroyed || (request.destroyed && !request.complete)) return fail(aborted());
     request.once('close', onClose);
     // Fires if the body is complete but its file part is unterminated.
     stream.once('error', fail);
