@@ -87,7 +87,7 @@ describe('hook script', () => {
     const record = join(node.dataDir, 'phases');
     await rm(record);
     await node.cli('qm', 'set', '300', '--args', '-device no-such-device');
-    await expect(act('start')).rejects.toThrow(/no-such-device/);
+    await expect(act('start')).rejects.toThrow(/is not a valid device model name/);
     expect((await readFile(record, 'utf8')).trim().split('\n')).toEqual(['pre-start', 'post-stop']);
     await node.cli('qm', 'set', '300', '--delete', 'args');
   });
