@@ -22,7 +22,7 @@ interface GuestRow {
 }
 
 beforeAll(async () => {
-  node = await startNode({ name: 'badvm' });
+  node = await startNode({ name: 'badvm', withoutTrash: true });
   admin = await node.admin();
   qemu = `${node.path}/qemu`;
   await admin.run('POST', qemu, { vmid: 100, name: 'first', scsi0: 'local:1', memory: 128 });
