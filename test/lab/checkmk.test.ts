@@ -17,7 +17,7 @@ import { installRecordGuest } from '../support/vm/record-guest.ts';
 
 const { CHECKMK_PARSER: parser = '' } = process.env;
 
-/** What Checkmk knows about the last backup of a guest. Sizes are in bytes. */
+/** Checkmk's record of a guest's last backup. Sizes are in bytes. */
 interface LastBackup {
   readonly started_time: string;
   readonly archive_name?: string;

@@ -81,7 +81,7 @@ function isOfGatewayOrNode(
   return [...gateways, ...ofBridge].some((other) => other && normalized(other) === normalized(address));
 }
 
-/** Returns a warning if the address is in use. It is no error, because the other guest may be about to give it up. */
+/** Returns a warning if the address is in use. It is not an error, because the other guest may be about to give it up. */
 export function addressConflict(
   services: ConflictServices,
   caller: Pick<Caller, 'can'>,

@@ -1,4 +1,4 @@
-/** What the image update of an application and the change of a stack have in common. */
+/** Steps shared by the image update of an application and the change of a stack. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';

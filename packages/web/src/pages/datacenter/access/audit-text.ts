@@ -1,4 +1,4 @@
-/** Describes a record of the audit log in words, in the form that the task list uses: `VM 100 – Start`. */
+/** Returns a human-readable description of an audit record, in the form that the task list uses: `VM 100 – Start`. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { auditList } from '@ryokan/api/methods/access/audit.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';

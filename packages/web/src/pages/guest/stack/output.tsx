@@ -1,4 +1,4 @@
-/** What the services of a stack have printed. */
+/** Output of a stack's services. */
 import { stackLogs } from '@ryokan/api/methods/guests/stacks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
