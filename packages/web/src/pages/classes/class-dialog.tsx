@@ -133,7 +133,12 @@ export function ClassDialog(props: {
         />
       ) : null}
       {hasPreview && preview.data ? (
-        <RosterPreview preview={preview.data} options={options} onChange={setOptions} />
+        <RosterPreview
+          preview={preview.data}
+          options={options}
+          isOutdated={preview.isPlaceholderData}
+          onChange={setOptions}
+        />
       ) : null}
       {hasPreview && preview.error ? <ErrorNotice error={preview.error} /> : null}
       {nodes.length > 1 ? (

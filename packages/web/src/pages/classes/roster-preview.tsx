@@ -16,6 +16,8 @@ interface Props {
   readonly preview: Preview;
   /** Only what the teacher has chosen. The node proposes the rest. */
   readonly options: RosterOptions;
+  /** The preview belongs to an earlier file or choice, and the next one is loading. */
+  readonly isOutdated: boolean;
   readonly onChange: (options: RosterOptions) => void;
 }
 
@@ -131,11 +133,17 @@ function withRow(options: RosterOptions, row: number, isMember: boolean): Roster
   };
 }
 
-function Problems({ preview: { errors, warnings }, options, onChange }: Props) {
+/** Outdated problems are hidden, so that nobody answers them. They keep their space, so that the rows below do not move. */
+function Problems({ preview: { errors, warnings }, options, isOutdated, onChange }: Props) {
   const t = useT();
   if (errors.length + warnings.length === 0) return null;
   return (
-    <section className="ry-class-list" tabIndex={0} aria-label={t('classes.problems')}>
+    <section
+      className="ry-class-list ry-class-problems"
+      tabIndex={0}
+      aria-label={t('classes.problems')}
+      aria-busy={isOutdated}
+    >
       <ul>
         {errors.map(({ row, ...error }) => (
           <li key={error.message}>
