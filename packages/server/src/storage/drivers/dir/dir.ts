@@ -17,7 +17,7 @@ import {
   type ImageName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../host/files.ts';
+import { ignoreNoSpace, type Owner, writeFileAtomic } from '../../../host/files.ts';
 import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -47,10 +47,9 @@ import type {
 import { withVolumeRules } from '../../core/volumes.ts';
 import type { DatastoreKeys } from '../../datastore/data-key.ts';
 import { readImageHeader } from '../../images/image-header.ts';
-import type { Naming } from '../../images/image-names.ts';
 import { volumeSizeFor } from '../../images/luks.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
-import { removeStaleStagingFiles, stagingPath } from '../../sources/uploads/staging.ts';
+import { removeStaleStagingFiles } from '../../sources/uploads/staging.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { CopySnapshots } from './copy-snapshots.ts';
 import { adoptFile } from './dir-adopt.ts';
@@ -63,12 +62,12 @@ import {
   makeFolder,
   openFoldersToGuestUser,
   statInside,
-  takeImageName,
 } from './dir-files.ts';
 import { FileLayers, stagedLayerPath } from './dir-layers.ts';
 import { DirLayout, folderMode } from './dir-layout.ts';
 import { listLeftovers, removeLeftover } from './dir-leftovers.ts';
 import { DirList, notesSuffix, protectedSuffix } from './dir-list.ts';
+import { ImagePlacement } from './dir-placement.ts';
 import { type DirSnapshots, InternalSnapshots, type SnapshotImage } from './dir-snapshots.ts';
 
 const allFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const satisfies readonly ImageFormat[];
@@ -101,6 +100,7 @@ class DirDriver implements StorageDriver {
   private readonly contents: DirList;
   private readonly index: BackupIndex;
   private readonly owner: Owner | undefined;
+  private readonly placement: ImagePlacement;
   private readonly snapshots: DirSnapshots;
   private readonly copies: CopySnapshots;
   readonly layers?: LayeredSnapshots;
@@ -129,6 +129,7 @@ class DirDriver implements StorageDriver {
       immutableDays: Number(config.properties['immutable-days'] ?? 0),
     });
     this.owner = options.owner ?? findUser(guestUser);
+    this.placement = new ImagePlacement(this.layout, this.fileSystem, this.owner);
     const layered = isOn(config.properties['snapshot-as-volume-chain']);
     const layers = new LayerSnapshots(new FileLayers(this.owner));
     this.snapshots = layered ? layers : new InternalSnapshots();
@@ -225,7 +226,7 @@ class DirDriver implements StorageDriver {
       const bytes = volumeSizeFor(format, size);
       return createImage(path, { format: encrypted ? 'raw' : format, size: bytes, preallocation });
     };
-    return this.place(vmid, format, { name, reserved: request.reserved }, make, onPlaced);
+    return this.placement.create(vmid, format, { name, reserved: request.reserved }, make, onPlaced);
   }
 
   async remove(name: string): Promise<void> {
@@ -343,7 +344,7 @@ class DirDriver implements StorageDriver {
       return createImage(path, { format: 'qcow2', backing });
     };
     const onPlaced = (volumeName: string) => options.onPlaced?.(`${formatImageName(volume)}/${volumeName}`);
-    const name = await this.place(vmid, 'qcow2', {}, make, onPlaced);
+    const name = await this.placement.create(vmid, 'qcow2', {}, make, onPlaced);
     // Check the base again. A concurrent removal may have deleted it before this clone became visible.
     await this.findImage(base).catch(async (error: unknown) => {
       await unlink(this.path(name));
@@ -361,7 +362,7 @@ class DirDriver implements StorageDriver {
     const onPlaced = (volumeName: string) => options.onPlaced?.(named(volumeName));
     await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
     const move = (to: string, placed: () => void) => this.copies.claim({ name, path }, to, placed);
-    const file = await this.claimName(vmid, volume.format, options, move, onPlaced);
+    const file = await this.placement.claimName(vmid, volume.format, options, move, onPlaced);
     if (hasLayers) await this.followRename(name, `${vmid}/${file}`);
     await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
     return named(`${vmid}/${file}`);
@@ -403,47 +404,6 @@ class DirDriver implements StorageDriver {
     await makeFolder(this.layout.root, dirname(path), folderMode('images'));
     await this.snapshots.followRename?.({ name, path }, await this.findSnapshotted(to));
     await rmdir(dirname(path)).catch(() => {});
-  }
-
-  /** Creates an image under a staging name, then claims the requested name or the next free one. */
-  private async place(
-    vmid: number,
-    format: ImageFormat,
-    naming: Naming,
-    make: (path: string) => Promise<void>,
-    onPlaced?: (name: string) => void,
-  ): Promise<string> {
-    await this.fileSystem.assertPresent();
-    const folder = this.layout.imageFolder(vmid);
-    for (let attempt = 1; ; attempt++) {
-      await makeFolder(this.layout.root, folder, folderMode('images'));
-      await removeStaleStagingFiles(folder);
-      const staged = stagingPath(folder, `.${format}`);
-      try {
-        await make(staged);
-        await finalizeFile(staged, 0o600, this.owner);
-        const move = (to: string, placed: () => void) => claim(staged, to, placed);
-        return `${vmid}/${await this.claimName(vmid, format, naming, move, onPlaced)}`;
-      } catch (error) {
-        // Retry if the directory is gone. A concurrent removal of the guest's last image may have deleted it.
-        if (attempt >= 3 || (await pathExists(folder))) throw error;
-      } finally {
-        await rm(staged, { force: true });
-        await rmdir(folder).catch(() => {});
-      }
-    }
-  }
-
-  private async claimName(
-    vmid: number,
-    format: ImageFormat,
-    naming: Naming,
-    move: (path: string, onPlaced: () => void) => Promise<boolean>,
-    onPlaced?: (name: string) => void,
-  ): Promise<string> {
-    const take = (file: string) => move(pathOf(file), () => onPlaced?.(`${vmid}/${file}`));
-    const pathOf = (file: string) => this.layout.imagePath({ vmid, file, format, folder: true });
-    return takeImageName(this.layout, { ...naming, vmid, format }, take);
   }
 
   private async find(
@@ -500,15 +460,5 @@ class DirDriver implements StorageDriver {
   private mayCreate(property: 'create-base-path' | 'create-subdirs'): boolean {
     const value = this.properties[property] ?? this.properties.mkdir;
     return value === undefined || isOn(value);
-  }
-}
-
-async function pathExists(path: string): Promise<boolean> {
-  try {
-    await lstat(path);
-    return true;
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return false;
-    throw error;
   }
 }
