@@ -96,6 +96,7 @@ export * from './qemu/spice.ts';
 export * from './storage/set-aside.ts';
 export * from './storage/trash.ts';
 export * from './storage/storage.ts';
+export * from './storage/uploads.ts';
 export * from './storage/storage-import.ts';
 export * from './storage/storage-plugins.ts';
 export * from './storage/storage-scan.ts';

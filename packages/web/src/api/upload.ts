@@ -1,6 +1,6 @@
 /** Uploads a file and reports progress. Uses XMLHttpRequest because fetch does not report upload progress. */
 import { ApiError, apiError, fillPath } from '@ryokan/api/client.ts';
-import { storageUpload } from '@ryokan/api/methods/storage/storage.ts';
+import { storageUpload } from '@ryokan/api/methods/storage/uploads.ts';
 import { session } from './session.ts';
 
 export interface UploadRequest {

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImageSettings } from '@ryokan/api/methods/guests/launch.ts';
-import { storageDownload } from '@ryokan/api/methods/storage/storage.ts';
+import { storageDownload } from '@ryokan/api/methods/storage/uploads.ts';
 import {
   isDiskImageName,
   parseVolumeId,

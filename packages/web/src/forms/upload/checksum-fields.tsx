@@ -1,4 +1,4 @@
-import { checksumAlgorithms } from '@ryokan/api/methods/storage/storage.ts';
+import { checksumAlgorithms } from '@ryokan/api/methods/storage/uploads.ts';
 import { useT } from '../../i18n/index.ts';
 import { useShownState } from '../core/shown-state.ts';
 import { useFields } from '../core/use-fields.ts';

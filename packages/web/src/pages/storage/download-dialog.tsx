@@ -1,5 +1,5 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { queryUrlMetadata, storageDownload } from '@ryokan/api/methods/storage/storage.ts';
+import { queryUrlMetadata, storageDownload } from '@ryokan/api/methods/storage/uploads.ts';
 import { useState } from 'react';
 import { requestOf } from '../../api/request.ts';
 import { api } from '../../api/session.ts';

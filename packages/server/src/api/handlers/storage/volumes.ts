@@ -3,9 +3,6 @@
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
-  queryUrlMetadata,
-  storageDownload,
-  storageUpload,
   volumeAllocate,
   volumeCopy,
   volumeDelete,
@@ -14,6 +11,7 @@ import {
   volumePath,
   volumeUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
+import { queryUrlMetadata, storageDownload, storageUpload } from '@ryokan/api/methods/storage/uploads.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import {
   formatVolumeId,

@@ -3,7 +3,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import type { checksumAlgorithms } from '@ryokan/api/methods/storage/storage.ts';
+import type { checksumAlgorithms } from '@ryokan/api/methods/storage/uploads.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 export type ChecksumAlgorithm = (typeof checksumAlgorithms)[number];

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path';
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/storage.ts';
+import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/uploads.ts';
 import {
   type FileContent,
   formatVolumeId,
