@@ -32,7 +32,7 @@ export class KernelNode extends UserModeMachine {
   async startDaemon(): Promise<void> {
     await this.sh(
       `${this.bootScript}
-      export RYOKAN_HEALTH_ROUNDS=0 PATH=$PATH:${join(process.execPath, '..')}
+      export RYOKAN_HEALTH_ROUNDS=0 PATH=${join(process.execPath, '..')}:$PATH
       ${projectRoot}/dist/ryokan up --detach --node ${this.name} --listen 0.0.0.0 &> /run/up.log || ! cat /run/up.log`,
       300,
     );
