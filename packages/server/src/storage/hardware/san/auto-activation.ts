@@ -17,6 +17,7 @@ import {
 import type { Logger } from '../../../host/log.ts';
 import { isLabNode, type NodeSettings } from '../../../host/node-settings.ts';
 import { run } from '../../../host/process/exec.ts';
+import { installGuestDiskRules } from '../../tools/guest-disk-rules.ts';
 import { waitForUdev } from '../../tools/udev.ts';
 import {
   attribute,
@@ -87,8 +88,8 @@ export async function restrictAutoActivation(root = '/'): Promise<void> {
 }
 
 /**
- * Covers the LUNs that need no login, and exempts what the administrator activates. The last round is at the daemon's
- * stop, which may precede a reboot.
+ * Covers the disks of guests and the LUNs that need no login, and exempts what the administrator activates. The last round
+ * is at the daemon's stop, which may precede a reboot.
  */
 export function watchAutoActivation(
   { settings, log }: { readonly settings: NodeSettings; readonly log: Logger },
@@ -96,6 +97,7 @@ export function watchAutoActivation(
 ): () => Promise<void> {
   const round = async () => {
     if (isLabNode(settings)) return;
+    await installGuestDiskRules(root);
     const hasFibreChannel = readDirOrEmpty(join(root, 'sys/class/fc_host')).length > 0;
     if (hasFibreChannel || readSanDevices(root).length > 0) await restrictAutoActivation(root);
     if (existsSync(join(root, loadedFile))) await allowOwnVolumes(root);
