@@ -61,21 +61,25 @@ export interface StackNode {
   attempt(line: string, ...more: string[]): Promise<{ code: number; stdout: string; stderr: string }>;
   /** Rejects with the whole output if the command fails. */
   ryokan(line: string, ...more: string[]): Promise<string>;
+  /** Runs the command line, and terminates it when `signal` aborts. */
+  runUntil(signal: AbortSignal, line: string): Promise<unknown>;
   stop(): Promise<void>;
 }
 
 export async function startStackNode(name: string): Promise<StackNode> {
   const node = await startNode({ name, natBridge: true, controlGroups: true, onlyCgroup2: true });
   const folder = await mkdtemp(join(tmpdir(), 'ry-stack-'));
-  const attempt: StackNode['attempt'] = (line, ...more) => {
-    const [program = '', ...args] = [...node.prefix, ryokanProgram(projectRoot), ...line.split(' '), ...more];
+  const runWords = (words: string[], signal?: AbortSignal) => {
+    const [program = '', ...args] = [...node.prefix, ryokanProgram(projectRoot), ...words];
     const env = { ...process.env, RYOKAN_DATA: node.dataDir, HOME: folder };
-    return run(program, args, { timeout: 900_000, env, cwd: folder, okCodes: [0, 1, 2, 255] });
+    return run(program, args, { timeout: 900_000, env, cwd: folder, okCodes: [0, 1, 2, 255], signal });
   };
+  const attempt: StackNode['attempt'] = (line, ...more) => runWords([...line.split(' '), ...more]);
   return {
     node,
     folder,
     attempt,
+    runUntil: (signal, line) => runWords(line.split(' '), signal).catch(() => {}),
     async ryokan(line, ...more) {
       const { code, stdout, stderr } = await attempt(line, ...more);
       if (code !== 0) throw new Error(`'ryokan ${line}' has failed:\n${stdout}${stderr}`);

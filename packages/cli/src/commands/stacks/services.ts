@@ -76,11 +76,21 @@ export async function printStackLogs(
   return command.wait({ stdout: writerOf(process.stdout), stderr: writerOf(process.stderr) });
 }
 
-/** `docker compose exec` would mix its warnings about the file into the output of the command. */
-const execScript = `service=$1 flags=$2; shift 2
+/**
+ * `docker compose exec` would mix its warnings about the file into the output of the command. Docker passes no signal on,
+ * so an interrupted script ends the command's processes itself, and finds them by a mark in their environment.
+ */
+const execScript = `service=$1 flags=$2 mark=RYOKAN_EXEC=$$.$(date +%s%N); shift 2
 list() { docker ps ${projectFilters} "$@"; }
+signal() { kill "$1" $(grep -lszxF "$mark" /proc/[0-9]*/environ | cut -d/ -f3) 2>/dev/null || :; }
 names=$(list --filter "label=com.docker.compose.service=$service" --format '{{.Names}}')
-[ -z "$names" ] || exec docker exec "$flags" "$(echo "$names" | sort -V | head -n 1)" "$@"
+if [ -n "$names" ]; then
+  # The shell reports the end of Docker to a closed pipe before it runs the trap.
+  trap : PIPE
+  trap 'signal -TERM; sleep 1; signal -KILL; exit 143' HUP INT TERM
+  code=0; docker exec "$flags" -e "$mark" "$(echo "$names" | sort -V | head -n 1)" "$@" || code=$?
+  exit $code
+fi
 running=$(list --format '{{.Label "com.docker.compose.service"}}' | sort -u | paste -sd ' ')
 printf "the stack has no running service '%s'. Running services: %s\\n" "$service" "\${running:-none}" >&2
 exit 1`;
