@@ -50,6 +50,8 @@ export const imageCheckCommand: LocalCommand = {
         rows.push({ vmid: guest.vmid, name: guest.name, ...results.get(image) });
       } catch (error) {
         if (typed || !(error instanceof ApiError)) throw error;
+        // A guest that was removed after the list was read needs no check.
+        if (!(await listGuests(session)).some(({ vmid }) => vmid === guest.vmid)) continue;
         session.system.err(`${guestLabel(guest)}: ${messageOf(error)}\n`);
         hasFailed = true;
       }
