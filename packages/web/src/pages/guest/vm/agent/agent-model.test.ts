@@ -36,6 +36,13 @@ describe('guest agent response parsing', () => {
     };
     expect(addressesOf([iface]).map((entry) => entry.address)).toEqual(['192.0.2.10', '2001:db8::5']);
   });
+  it("lists the addresses of Docker's bridges last", () => {
+    const interfaces = ['br-1a2b', 'docker0', 'eth0'].map((name, at) => ({
+      name,
+      'ip-addresses': [{ 'ip-address': `192.0.2.${at}`, prefix: 24 }],
+    }));
+    expect(addressesOf(interfaces).map(({ name }) => name)).toEqual(['eth0', 'br-1a2b', 'docker0']);
+  });
   it('returns empty results for malformed responses', () => {
     for (const nonsense of [undefined, null, 'x', 5, {}, [null, 'x', {}]]) {
       expect(interfacesOf(nonsense)).toEqual([]);

@@ -3,6 +3,8 @@
  * `unknown` and malformed values are dropped.
  */
 
+import { internalBridge } from '@ryokan/api/methods/network/bridge-order.ts';
+
 type Row = Readonly<Record<string, unknown>>;
 
 const rowsOf = (result: unknown): Row[] =>
@@ -131,11 +133,13 @@ export function addressesOf(result: unknown): AgentAddress[] {
   );
 }
 
-/** Filters out loopback and link-local addresses, and sorts IPv4 first. */
+/** Filters out loopback and link-local addresses, and sorts IPv4 first and bridges such as Docker's last. */
 export function reachableAddresses(addresses: readonly AgentAddress[]): AgentAddress[] {
+  const rankOf = ({ name, address }: AgentAddress) =>
+    2 * Number(internalBridge.test(name)) + Number(address.includes(':'));
   return addresses
     .filter((entry) => !/^(127\.|169\.254\.|fe80:|::1$)/i.test(entry.address))
-    .sort((a, b) => Number(a.address.includes(':')) - Number(b.address.includes(':')));
+    .sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 export type FreezeState = 'frozen' | 'thawed' | 'unknown';
