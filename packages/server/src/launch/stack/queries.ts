@@ -92,8 +92,9 @@ export async function previewChange(
       const patch =
         key &&
         text !== undefined &&
-        createPatch(path, present[key], text, '', '', { context: 3, timeout: 200 });
-      return patch ? { path, diff: patch.slice(Math.max(0, patch.indexOf('@@'))) } : { path };
+        createPatch(path, present[key], text, '', '', { context: 3, timeout: 200, stripTrailingCr: true });
+      const diff = patch && /^@@.*/ms.exec(patch)?.[0];
+      return diff ? { path, diff } : { path };
     });
     return { changes, warnings: warnings.map((message) => withTexts({ message })) };
   } finally {

@@ -43,7 +43,7 @@ export function useProjectFields(owner: DraftOwner, initial: ProjectTexts) {
         help={t('stack.composeHelp')}
         placeholder={'services:\n  web:\n    image: nginx:stable\n    ports: ["8080:80"]'}
         schema={stackProjectParams.compose}
-        rows={12}
+        rows={16}
         required
       />
       <FileField
@@ -52,7 +52,7 @@ export function useProjectFields(owner: DraftOwner, initial: ProjectTexts) {
         choose={t('stack.chooseEnv')}
         placeholder="NAME=value"
         schema={stackProjectParams['compose-env']}
-        rows={3}
+        rows={5}
       />
     </>
   );
