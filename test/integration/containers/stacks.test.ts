@@ -1,4 +1,6 @@
 /** Tests what a stack does with mistakes in its project, with a limited user, and in a class. */
+import { symlink } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { startDockerRegistry } from '../../support/containers/docker-registry.ts';
 import {
@@ -133,6 +135,53 @@ test('warns of volumes and variables that a change leaves behind', options, asyn
   expect(preview).toContain('variables of the stack: KEY, OLD.');
   expect(preview).not.toContain('secret');
 });
+
+test(
+  'shows only the changed line of a file with CRLF, and warns of a link that leads outside',
+  options,
+  async () => {
+    const compose = job('web', 'store').replace('/anonymous]', '/anonymous, ./linked/sub:/sub]');
+    await writeFiles(site.folder, {
+      'windows/compose.yaml': compose.replaceAll('\n', '\r\n'),
+      'elsewhere/sub/file': '',
+    });
+    await symlink('../elsewhere', join(site.folder, 'windows/linked'));
+    const preview = await site.ryokan('apply job ./windows --preview');
+    expect(preview.match(/^[+-]/gm)).toEqual(['-', '+']);
+    expect(preview).toMatch(/symbolic links .*: \.\/linked\. /);
+  },
+);
+
+test('ends the command in a service when exec is interrupted', options, async () => {
+  const processes = () => site.ryokan('exec job -- docker top stack-web-1');
+  const interruption = new AbortController();
+  const command = site.runUntil(interruption.signal, 'exec job --service web -- sleep 778');
+  await expect.poll(processes, { timeout: 60_000 }).toContain('sleep 778');
+  interruption.abort();
+  await command;
+  await expect.poll(processes, { timeout: 30_000 }).not.toContain('sleep 778');
+});
+
+test.for([
+  { change: 'renames the service', service: 'app', mount: '/anonymous]' },
+  { change: 'replaces the mount', service: 'web', mount: 'store:/anonymous]' },
+])(
+  'keeps an anonymous volume if a change that $change goes back without a snapshot',
+  options,
+  async ({ service, mount }) => {
+    await site.ryokan('exec job --service web -- sh -c', `echo ${service} >/anonymous/row`);
+    await writeFiles(site.folder, {
+      'failing.yaml': job(service, 'store', 'exit 2').replace('/anonymous]', mount).replace('always', "'no'"),
+    });
+    expect((await site.attempt('apply job failing.yaml --snapshot 0')).stderr).toContain(
+      'previous state again',
+    );
+    expect(await site.ryokan('exec job --service web -- cat /anonymous/row')).toBe(`${service}\n`);
+    expect((await site.attempt('apply job job/compose.yaml --snapshot 0')).stderr).toContain(
+      'already has these files',
+    );
+  },
+);
 
 test('says to try again during a backup', options, async () => {
   await site.ryokan('pct set 101 --lock backup');

@@ -12,8 +12,6 @@ import { stateFolder } from './layout.ts';
 const recordSchema = Type.Object({
   /** Name of the Compose project, which is part of the names of its volumes. */
   project: Type.String(),
-  /** The services that are meant to keep running. Others have completed if they exit with 0. */
-  lasting: Type.Array(Type.String()),
   /** The published ports that have been offered for forwarding, such as `80/tcp`. */
   ports: Type.Array(Type.String()),
 });
@@ -21,16 +19,17 @@ const recordSchema = Type.Object({
 export type StartRecord = Static<typeof recordSchema>;
 export const startRecordFile = `${stateFolder}/started.json`;
 
-const definedSchema = Type.Array(Type.Object({ name: Type.String(), image: Type.String() }));
+const definedSchema = Type.Array(
+  Type.Object({
+    name: Type.String(),
+    image: Type.String(),
+    /** The service is meant to keep running. Another one has completed if it exits with 0. */
+    isLasting: Type.Boolean(),
+  }),
+);
 /** The services that must have a container. Unlike the record, this also exists if the first start has failed. */
 export type DefinedServices = Static<typeof definedSchema>;
 export const definedServicesFile = `${stateFolder}/services.json`;
-
-/** Describes a project that is being started, and replaces what the guest has noted about the last start. */
-export interface Expected {
-  readonly lasting: readonly string[];
-  readonly defined: DefinedServices;
-}
 
 /** A service in a crash loop is up most of the time. After this many restarts, it must stay up for a minute. */
 const restartsOfLoop = 3;
@@ -97,22 +96,29 @@ export class DockerNotResponding extends RyokanError {
   }
 }
 
-/** Throws 'state' if the guest or Docker is not running. */
-export async function readStackState(stack: Stack, expected?: Expected): Promise<StackState> {
+/**
+ * Throws 'state' if the guest or Docker is not running. `expected` describes a project that is being started, and
+ * replaces what the guest has noted about the last start.
+ */
+export async function readStackState(stack: Stack, expected?: DefinedServices): Promise<StackState> {
   const { code, stdout } = await tryScript(stack, stateScript, [listUrl], { maxOutputBytes: 8 * 1024 ** 2 });
   const state = code === 0 ? parseStackState(stdout, expected) : undefined;
   if (state) return state;
   throw new DockerNotResponding(stack.vmid);
 }
 
-export function parseStackState(output: string, expected?: Expected): StackState | undefined {
+export function parseStackState(output: string, expected?: DefinedServices): StackState | undefined {
   const [first = '', second = '', third = '', ...counts] = output.split('\n');
   const record = inspectJson<StartRecord>(recordSchema, first).value;
-  const defined = expected?.defined ?? inspectJson<DefinedServices>(definedSchema, second).value ?? [];
+  const defined = expected ?? inspectJson<DefinedServices>(definedSchema, second).value ?? [];
   const restarts = new Map(counts.map((line) => line.split(' ')).map(([id, count]) => [id, Number(count)]));
-  const present = inspectJson<Listed[]>(listSchema, third).value?.map((listed) =>
-    containerOf(listed, expected?.lasting ?? record?.lasting ?? [], restarts.get(listed.Id) || 0),
-  );
+  const lasting = defined.flatMap(({ name, isLasting }) => (isLasting ? name : []));
+  // Compose keeps the stopped containers of a profile that has been turned off.
+  const isLeftOver = ({ name, state }: StackContainer) =>
+    (state === 'stopped' || state === 'completed') && !defined.some((service) => service.name === name);
+  const present = inspectJson<Listed[]>(listSchema, third)
+    .value?.map((listed) => containerOf(listed, lasting, restarts.get(listed.Id) || 0))
+    .filter((container) => !isLeftOver(container));
   if (!present) return undefined;
   const names = new Set(present.map(({ name }) => name));
   const containers = [
@@ -194,7 +200,7 @@ export function problemOf({
 /** Returns undefined if the stack is healthy. A guest that has never had a project only needs Docker to respond. */
 export function stackProblem({ containers, record }: StackState): Text | undefined {
   const [problem] = containers.flatMap((container) => problemOf(container) ?? []);
-  if (problem || !record) return problem;
+  if (problem || (!record && containers.length === 0)) return problem;
   return containers.some(({ state }) => state !== 'completed')
     ? undefined
     : msg`[stack.nothingRuns] no service is running`;

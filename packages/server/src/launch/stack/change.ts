@@ -23,6 +23,7 @@ import { type Project, resolveProject } from './model.ts';
 import { reachablePorts } from './ports.ts';
 import { discard, type Staged, stage } from './staging.ts';
 import { endBootUnit, recordStart, ServiceFailure, startProject, stopServices } from './start.ts';
+import { readUsedVolumes } from './volumes.ts';
 import {
   ensureRunning,
   noSpaceToGoBack,
@@ -168,7 +169,8 @@ export function switchOver(context: ChangeContext, plan: ChangePlan): Promise<vo
       await pointTags(stack, tags, 'before');
       if (snapshot) await snapshotStack(stack, snapshot, task);
       if (snapshot) await reserveSpace(true);
-      await change.save({ step: 'changing', ...(snapshot && { snapshot }) });
+      const wayBack = snapshot ? { snapshot } : { volumes: await readUsedVolumes(stack) };
+      await change.save({ step: 'changing', ...wayBack });
       await commit(stack, staged);
       await pointTags(stack, tags, 'after');
       // After a power failure, the record must not be ahead of the guest's disk.

@@ -13,7 +13,12 @@ function projectOf(services: object, stderr = '', rest = {}) {
   return project;
 }
 
-const noFacts: GuestFacts = { missingPaths: new Set(), usedPorts: new Set(), networks: [] };
+const noFacts: GuestFacts = {
+  missingPaths: new Set(),
+  brokenLinks: new Set(),
+  usedPorts: new Set(),
+  networks: [],
+};
 const bind = (source: string, target: string) => ({ type: 'bind', source, target });
 const port = (published: string, rest = {}) => ({ target: 80, published, protocol: 'tcp', ...rest });
 
@@ -127,8 +132,15 @@ describe('the health of a stack', () => {
         Labels: { 'com.docker.compose.service': name },
       };
     });
-    const record = { project: 'stack', lasting: ['web'], ports: [] };
-    const lines = [record, [{ name: 'web', image: 'a' }], list].map((value) => JSON.stringify(value));
+    const defined = ['web', ...containers.flatMap(([name]) => (name === 'migrate' ? name : []))].map(
+      (name) => ({
+        name,
+        image: 'a',
+        isLasting: name === 'web',
+      }),
+    );
+    // There is no record of a start, as after a launch that has failed.
+    const lines = ['', JSON.stringify(defined), JSON.stringify(list)];
     const counts = containers.map(([name, , , restarts = 0]) => `${name} ${restarts}`);
     const state = parseStackState([...lines, ...counts].join('\n'));
     return String(state && (stackProblem(state) ?? 'healthy'));
@@ -159,12 +171,18 @@ describe('the health of a stack', () => {
     expect(problemWith(['web', 'running', status, restarts])).toContain(verdict);
   });
 
+  it('ignores the stopped container of a profile that has been turned off', () => {
+    expect(
+      problemWith(['web', 'running', 'Up 2 hours'], ['debug', 'exited', 'Exited (143) 2 hours ago']),
+    ).toBe('healthy');
+  });
+
   it('fails if a service has no container', () => {
     expect(problemWith(['db', 'running', 'Up 2 hours'])).toContain("'web' has no container");
   });
 
   it('fails if the first start has created no container', () => {
-    const state = parseStackState('\n[{"name":"web","image":"a"}]\n[]\n');
+    const state = parseStackState('\n[{"name":"web","image":"a","isLasting":true}]\n[]\n');
     expect(String(state && stackProblem(state))).toContain("'web' has no container");
   });
 });

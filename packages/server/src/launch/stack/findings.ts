@@ -11,6 +11,8 @@ import { type Staged, withStagedFiles } from './staging.ts';
 
 export interface GuestFacts {
   readonly missingPaths: ReadonlySet<string>;
+  /** The symbolic links on the way to a used path whose targets do not exist. */
+  readonly brokenLinks: ReadonlySet<string>;
   /** The ports on which programs other than Docker listen, as `portKey` writes them. */
   readonly usedPorts: ReadonlySet<string>;
   /** The networks of the node. */
@@ -54,14 +56,18 @@ export async function readGuestFacts(stack: Stack, staged: Staged, project: Proj
   // The socket appears only when the guest has booted.
   const paths = usedPaths(project).flatMap(({ path }) => (path.endsWith('/docker.sock') ? [] : `${path}\0`));
   const script = `ss -Hltunp | grep -v '"docker' || :; printf '\\0'
-xargs -0r sh -c 'for path; do [ -e "$path" ] || printf "%s\\0" "$path"; done' sh`;
+xargs -0r sh -c 'for path; do
+  found=$path; until [ -e "$found" ] || [ -L "$found" ]; do found=$(dirname "$found"); done
+  if [ ! -e "$found" ]; then printf "@%s\\0" "$found"; elif [ "$found" != "$path" ]; then printf "%s\\0" "$path"; fi
+done' sh`;
   const output = await runScript(stack, withStagedFiles(staged, script), [], { input: paths.join('') });
   const [sockets = '', ...missing] = output.split('\0');
   const ports = [...sockets.matchAll(/^(tcp|udp) +\S+ +\d+ +\d+ +\S+:(\d+) /gm)].map(([, proto, port]) =>
     portKey({ proto: proto === 'udp' ? 'udp' : 'tcp', port: Number(port) }),
   );
   return {
-    missingPaths: new Set(missing),
+    missingPaths: new Set(missing.filter((path) => path.startsWith('/'))),
+    brokenLinks: new Set(missing.flatMap((path) => (path.startsWith('@') ? path.slice(1) : []))),
     usedPorts: new Set(ports),
     networks: await localNetworks(stack.services),
   };
@@ -71,7 +77,7 @@ const isWindowsPath = (path: string): boolean => path.includes('\\');
 const shownPath = (path: string): string =>
   path.startsWith(`${stackFolder}/`) ? `./${posix.relative(stackFolder, path)}` : path;
 
-function pathFindings(project: Project, { missingPaths }: GuestFacts): (Text | false)[] {
+function pathFindings(project: Project, { missingPaths, brokenLinks }: GuestFacts): (Text | false)[] {
   const missing = (wanted: UsedPath['kind']) =>
     usedPaths(project)
       .filter(({ path, kind }) => kind === wanted && missingPaths.has(path) && !isWindowsPath(path))
@@ -86,6 +92,8 @@ function pathFindings(project: Project, { missingPaths }: GuestFacts): (Text | f
       msg`[stack.missingFiles] These files do not exist in the guest, and Docker would create folders in their place: ${listed(files)}. Put them into the project's folder.`,
     folders.length > 0 &&
       msg`[stack.missingFolders] These folders will start empty on the guest's disk, because the node's folders are not visible there: ${listed(folders)}`,
+    brokenLinks.size > 0 &&
+      msg`[stack.brokenLinks] These symbolic links point to files that were not copied into the guest: ${listed([...brokenLinks].map(shownPath))}. Replace each link with its target.`,
     windowsPaths.length > 0 &&
       msg`[stack.backslashes] A backslash does not separate folders in the guest, so Docker mounts an empty folder instead of your files: ${listed(windowsPaths)}. Use slashes, as in ./data.`,
     devices.length > 0 &&

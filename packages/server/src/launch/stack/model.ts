@@ -3,7 +3,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { type Static, type TSchema, Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorSummary, type Stack, tryScript } from '../../guests/stack/commands.ts';
-import { type Expected, isLoopbackAddress } from '../../guests/stack/containers.ts';
+import { type DefinedServices, isLoopbackAddress } from '../../guests/stack/containers.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
 import { type Staged, withStagedFiles } from './staging.ts';
@@ -93,20 +93,14 @@ export const publishedPorts = ({ services }: Project): PublishedPort[] =>
 
 export const isReachable = ({ address }: PublishedPort): boolean => !isLoopbackAddress(address);
 
-/** Returns the services that have not done their job when they exit with 0. */
-export const lastingServices = ({ services }: Project): string[] =>
-  services
-    .filter(
-      ({ restart = '', ports, healthcheck }) => /^(?:always|unless)/.test(restart) || ports || healthcheck,
-    )
-    .map(({ name }) => name);
+/** Returns true if the service has not done its job when it exits with 0. */
+const isLasting = ({ restart = '', ports, healthcheck }: Service): boolean =>
+  /^(?:always|unless)/.test(restart) || ports !== undefined || healthcheck !== undefined;
 
-export const expectedOf = (project: Project): Expected => ({
-  lasting: lastingServices(project),
-  defined: project.services
+export const definedServices = ({ services }: Project): DefinedServices =>
+  services
     .filter(({ scale, deploy }) => (scale ?? deploy?.replicas) !== 0)
-    .map(({ name, image = '' }) => ({ name, image })),
-});
+    .map((service) => ({ name: service.name, image: service.image ?? '', isLasting: isLasting(service) }));
 
 export const externalNames = (resources: Project['volumes'] = {}): string[] =>
   Object.entries(resources).flatMap(([key, { name = key, external }]) => (external ? name : []));

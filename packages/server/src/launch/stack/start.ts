@@ -5,8 +5,8 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { GuestCommandTimeout } from '../../guests/exec/run.ts';
 import { errorSummary, forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
 import {
+  type DefinedServices,
   definedServicesFile,
-  type Expected,
   problemOf,
   readStackState,
   type StackContainer,
@@ -17,7 +17,7 @@ import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { rememberStartedFiles } from './commit.ts';
-import { expectedOf, externalNames, lastingServices, type Project } from './model.ts';
+import { definedServices, externalNames, type Project } from './model.ts';
 
 /** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
 export const failureFile = `${stateFolder}/failure.log`;
@@ -66,7 +66,9 @@ async function createExternals(stack: Stack, { networks, volumes }: Project): Pr
 
 const asDefined = '--remove-orphans --no-build --pull never';
 export const composeUp = `docker compose --progress plain up --detach ${asDefined}`;
-export const composeCreate = `docker compose --progress plain create ${asDefined}`;
+export const composeCreateFrom = (fileOptions: string): string =>
+  `docker compose ${fileOptions} --progress plain create ${asDefined}`;
+export const composeCreate = composeCreateFrom('');
 
 /** Returns true if the containers have the settings and images that the project's present files ask for. */
 export async function containersMatchFiles(stack: Stack): Promise<boolean> {
@@ -80,7 +82,7 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
   task.log(msg`[stack.startingServices] starting the services`);
   const began = performance.now();
   const timeout = patience.timeoutSeconds * 1000;
-  const expected = expectedOf(project);
+  const expected = definedServices(project);
   const result = await tryScript(stack, composeUp, [], { timeout, maxOutputBytes: 16_384 }).catch(
     (error: unknown) => {
       if (!(error instanceof GuestCommandTimeout)) throw error;
@@ -103,19 +105,19 @@ const writeJson = (stack: Stack, file: string, value: object) =>
 
 /** From now on, the service check fails if one of the project's services has no container. */
 export async function recordServices(stack: Stack, project: Project): Promise<void> {
-  await writeJson(stack, definedServicesFile, expectedOf(project).defined);
+  await writeJson(stack, definedServicesFile, definedServices(project));
 }
 
 /** Notes what has become healthy, for the service check and the next change. */
 export async function recordStart(stack: Stack, project: Project, ports: readonly string[]): Promise<void> {
-  const record: StartRecord = { project: project.name, lasting: lastingServices(project), ports: [...ports] };
+  const record: StartRecord = { project: project.name, ports: [...ports] };
   await rememberStartedFiles(stack);
   await Promise.all([recordServices(stack, project), writeJson(stack, startRecordFile, record)]);
 }
 
 export async function waitForHealth(
   stack: Stack,
-  expected: Expected | undefined,
+  expected: DefinedServices | undefined,
   { timeoutSeconds, settleSeconds }: Patience,
   task: TaskContext,
 ): Promise<void> {

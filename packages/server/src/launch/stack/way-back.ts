@@ -17,6 +17,7 @@ import { revertFiles } from './commit.ts';
 import { bootTimeout, waitForEngine } from './engine.ts';
 import { pointTags, removeReplacedImages } from './images.ts';
 import { composeCreate, stopServices, waitForHealth } from './start.ts';
+import { remountVolumes } from './volumes.ts';
 
 /** On a folder, each snapshot is a full copy, so they must not pile up. */
 const snapshotLifetime = '7d';
@@ -95,6 +96,7 @@ export async function revertChange(stack: Stack, record: StackRecord, task: Task
   await revertFiles(stack);
   await pointTags(stack, record.tags, 'before');
   await (record.wasHealthy ? runScript : tryScript)(stack, composeCreate, [], forServices);
+  await remountVolumes(stack, record.volumes ?? []);
 }
 
 /** Starts the existing containers as a boot does. */
