@@ -74,6 +74,23 @@ test('never finishes a stream after a chunk has failed, and waits for the others
   await expect(writer.finish()).rejects.toThrow('request failed');
 });
 
+test.each([1021, 65_536, 5 * mib])(
+  'stores writes of %i bytes from a reused buffer in the same chunks as one write',
+  async (size) => {
+    const noise = createHash('shake128', { outputLength: 1_800_000 }).digest();
+    // The stream has a chunk of the maximum size, and its last boundary is in the data that `finish` scans.
+    const data = Buffer.concat([Buffer.alloc(4 * mib, 1), noise]);
+    const store = new SlowStore();
+    const [writer, buffer] = [new StreamWriter(store), Buffer.alloc(size)];
+    for (let offset = 0; offset < data.length; offset += size)
+      await writer.write(buffer.subarray(0, data.copy(buffer, 0, offset)));
+    await writer.finish();
+    const chunks = [...writer.index].flatMap(({ digest }) => store.chunks.get(digest.toString('hex')) ?? []);
+    expect(chunks.map(({ length }) => length)).toEqual([4 * mib, 1_067_953, 716_341, 15_706]);
+    expect(Buffer.concat(chunks).equals(data)).toBe(true);
+  },
+);
+
 /** Returns a stream of the bytes 0 to 49, each in its own chunk. */
 function countingStream(store: SlowStore): StoredStream {
   const index = new DynamicIndex();

@@ -3,7 +3,7 @@
  * stay the same. The chunk boundaries are specific to Ryokan, but readers accept any boundaries.
  */
 import { createHash } from 'node:crypto';
-import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { releasePooledBuffer, takePooledBuffer } from '../../host/native/buffer-pool.ts';
 import { addZeros, type ChunkSink, digestOf, type StoredBackup } from './datastore.ts';
 import { DynamicIndex, type StreamChunk } from './index-file.ts';
 import { maxBytesInFlight, maxChunksInFlight, type StoredStream } from './stored-stream.ts';
@@ -15,6 +15,8 @@ const mib = 1024 ** 2;
  */
 const minChunkBytes = mib / 4;
 const maxChunkBytes = 4 * mib;
+/** Small writes are collected up to this size before the chunker sees them. A pooled buffer has this much to spare. */
+const scanBytes = 64 * 1024;
 const isBoundary = (hash: number): boolean => hash >>> 12 === 0;
 
 /** Gear hash table, with a fixed pseudorandom number for each byte value. */
@@ -82,7 +84,10 @@ export class StreamWriter {
   /** Hex digests of stored chunks that could not be read. The stream does not refer to them. */
   readonly unreadable = new Set<string>();
   private readonly chunker = new Chunker();
-  private parts: Buffer[] = [];
+  /** Holds the `filled` bytes that are in no chunk yet. The chunker has seen the first `scanned` of them. */
+  private memory: Buffer | undefined;
+  private filled = 0;
+  private scanned = 0;
   /** The chunks that are not in the index yet, in stream order. */
   private readonly pending: { readonly length: number; readonly added: Promise<StreamChunk[]> }[] = [];
   /** The chunks that are being stored, by digest, so that repeated content is stored once. */
@@ -90,16 +95,17 @@ export class StreamWriter {
 
   constructor(private readonly sink: ChunkSink) {}
 
-  /** Appends data. The buffer is retained without copying, so the caller must not modify it. */
+  /** Appends a copy of the data. Retaining many small buffers instead would cause full garbage collections. */
   async write(bytes: Buffer): Promise<void> {
     this.taken += bytes.length;
-    let rest = bytes;
-    for (let end = this.chunker.cut(rest); end !== undefined; end = this.chunker.cut(rest)) {
-      this.parts.push(rest.subarray(0, end));
-      await this.flush();
-      rest = rest.subarray(end);
+    for (let offset = 0; offset < bytes.length;) {
+      this.memory ??= await takePooledBuffer();
+      const count = Math.min(bytes.length - offset, this.scanned + scanBytes - this.filled);
+      this.memory.set(count === bytes.length ? bytes : bytes.subarray(offset, offset + count), this.filled);
+      this.filled += count;
+      offset += count;
+      if (this.filled === this.scanned + scanBytes) await this.scan();
     }
-    if (rest.length > 0) this.parts.push(rest);
   }
 
   /** Appends zeros. Long holes in sparse files reuse one zero chunk, so they take almost no time or space. */
@@ -138,7 +144,8 @@ export class StreamWriter {
 
   /** Stores any buffered data as a chunk, and waits until all chunks are stored. */
   async finish(): Promise<void> {
-    if (this.parts.length > 0) await this.flush();
+    while (this.scanned < this.filled) await this.scan();
+    if (this.filled > 0) await this.flush(this.filled);
     while (this.pending.length > 0) await this.indexOldest();
   }
 
@@ -147,20 +154,22 @@ export class StreamWriter {
     await Promise.allSettled(this.pending.map(({ added }) => added));
   }
 
-  private async flush(): Promise<void> {
-    const { parts, pending } = this;
-    this.parts = [];
-    const added = withPooledBuffer((memory) => {
-      let length = 0;
-      for (const part of parts) {
-        memory.set(part, length);
-        length += part.length;
-      }
-      return this.add(memory.subarray(0, length));
-    });
-    // `indexOldest` reports the error.
-    added.catch(() => {});
-    pending.push({ length: totalLength(parts), added });
+  private async scan(): Promise<void> {
+    const end = this.memory && this.chunker.cut(this.memory.subarray(this.scanned, this.filled));
+    if (end === undefined) this.scanned = this.filled;
+    else await this.flush(this.scanned + end);
+  }
+
+  /** Starts to store the first `length` bytes as a chunk, and moves the rest to a new buffer. */
+  private async flush(length: number): Promise<void> {
+    const { memory, filled, pending } = this;
+    if (!memory) return;
+    this.memory = await takePooledBuffer();
+    [this.filled, this.scanned] = [memory.copy(this.memory, 0, length, filled), 0];
+    const added = this.add(memory.subarray(0, length));
+    // `indexOldest` reports the error. A failed operation may still be using the buffer.
+    added.then(() => releasePooledBuffer(memory)).catch(() => {});
+    pending.push({ length, added });
     while (pending.length >= maxChunksInFlight || totalLength(pending) >= maxBytesInFlight)
       await this.indexOldest();
   }

@@ -3,7 +3,6 @@
  * and Proxmox Backup Server use it to browse the files without reading the archive. Each directory is written after its
  * contents.
  */
-import { encodeName } from '../../../util/file-name.ts';
 import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import type { FileEntry, FileType } from '../../../util/tar-stream/file-entry.ts';
 
@@ -20,7 +19,7 @@ export const catalogLetters: Readonly<Record<FileType, string>> = {
 };
 
 interface ListedFolder {
-  readonly name: string;
+  readonly name: Buffer;
   count: number;
   /** The encoded entries, without the offsets of subdirectories, which are known only when the table is written. */
   readonly entries: GrowingBuffer;
@@ -45,20 +44,19 @@ export class Catalog {
   /** Starts the catalog. `archive` is the full archive name, such as `root.pxar.didx`. */
   async begin(archive: string): Promise<void> {
     await this.write(catalogMagic);
-    this.enter('');
-    this.enter(archive);
+    this.enter(Buffer.alloc(0));
+    this.enter(Buffer.from(archive));
   }
 
-  enter(name: string): void {
+  enter(name: Buffer): void {
     this.open.push({ name, count: 0, entries: new GrowingBuffer(), subfolders: [] });
   }
 
-  add(name: string, { type, size, time }: ListedFile): void {
-    this.append(
-      catalogLetters[type],
-      name,
-      type === 'file' ? encodeVarint(size).concat(encodeSignedVarint(time.seconds)) : [],
-    );
+  add(name: Buffer, { type, size, time }: ListedFile): void {
+    const entries = this.append(catalogLetters[type], name);
+    if (!entries || type !== 'file') return;
+    appendVarint(entries, size);
+    appendSignedVarint(entries, time.seconds);
   }
 
   async leave(): Promise<void> {
@@ -66,15 +64,17 @@ export class Catalog {
     if (!folder) return;
     const start = this.position;
     const table = new GrowingBuffer();
-    table.append(encodeVarint(folder.count));
+    appendVarint(table, folder.count);
     let copied = 0;
     for (const subfolder of folder.subfolders) {
       table.append(folder.entries.bytes.subarray(copied, subfolder.end));
-      table.append(encodeVarint(start - subfolder.start));
+      appendVarint(table, start - subfolder.start);
       copied = subfolder.end;
     }
     table.append(folder.entries.bytes.subarray(copied));
-    await this.write(Buffer.concat([Buffer.from(encodeVarint(table.length)), table.bytes]));
+    const header = new GrowingBuffer();
+    appendVarint(header, table.length);
+    await this.write(Buffer.concat([header.bytes, table.bytes]));
     this.append('d', folder.name);
     const parent = this.open.at(-1);
     parent?.subfolders.push({ end: parent.entries.length, start });
@@ -90,14 +90,15 @@ export class Catalog {
     await this.write(offset);
   }
 
-  private append(letter: string, name: string, facts: readonly number[] = []): void {
+  /** Starts an entry in the current directory. Returns the buffer to which the rest of the entry is appended. */
+  private append(letter: string, name: Buffer): GrowingBuffer | undefined {
     const folder = this.open.at(-1);
-    if (!folder) return;
+    if (!folder) return undefined;
     folder.count++;
-    const text = encodeName(name);
-    folder.entries.append([letter.charCodeAt(0), ...encodeVarint(text.length)]);
-    folder.entries.append(text);
-    folder.entries.append(facts);
+    folder.entries.appendByte(letter.charCodeAt(0));
+    appendVarint(folder.entries, name.length);
+    folder.entries.append(name);
+    return folder.entries;
   }
 
   private async write(data: Buffer): Promise<void> {
@@ -110,17 +111,14 @@ export class Catalog {
  * Encodes a varint with seven bits per byte, least significant first. The top bit is set if more bytes
  * follow.
  */
-function encodeVarint(value: number): number[] {
-  const bytes: number[] = [];
+function appendVarint(target: GrowingBuffer, value: number): void {
   let rest = value;
-  for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 128);
-  return [...bytes, rest];
+  for (; rest >= 128; rest = Math.floor(rest / 128)) target.appendByte((rest % 128) | 128);
+  target.appendByte(rest);
 }
 
 /** Encodes a signed varint. A negative number has the top bit set in every byte and ends with a zero byte. */
-function encodeSignedVarint(value: number): number[] {
-  if (value >= 0) return encodeVarint(value);
-  const bytes: number[] = [];
-  for (let rest = -value; rest > 0; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 128);
-  return [...bytes, 0];
+function appendSignedVarint(target: GrowingBuffer, value: number): void {
+  for (let rest = -value; rest > 0; rest = Math.floor(rest / 128)) target.appendByte((rest % 128) | 128);
+  appendVarint(target, Math.max(0, value));
 }

@@ -2,6 +2,7 @@
  * Defines pxar, the file archive format of Proxmox Backup Server. Each record has a 16-byte header (type and
  * total length including the header) followed by its content. The constants come from pxar/src/format/mod.rs.
  */
+import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 
 export const recordTypes = {
   version: 0x730f6c75df16a40dn,
@@ -33,30 +34,38 @@ export const recordHeader = 16;
 export const itemBytes = 24;
 export const unset = 0xffffffffffffffffn;
 
-export const recordStart = (type: RecordType, length: number): Buffer =>
-  numbers(recordTypes[type], recordHeader + length);
+/** Encodes consecutive records without a temporary buffer for each. */
+export class Records extends GrowingBuffer {
+  /** Appends the header of a record. Its `length` bytes of content must follow. */
+  begin(type: RecordType, length: number): void {
+    this.appendUint64(recordTypes[type]);
+    this.appendUint64(recordHeader + length);
+  }
+
+  add(type: RecordType, content: Buffer): void {
+    this.begin(type, content.length);
+    this.append(content);
+  }
+
+  /** Appends a record whose content is `name` and a NUL. */
+  addName(type: RecordType, name: Buffer): void {
+    this.begin(type, name.length + 1);
+    this.append(name);
+    this.appendByte(0);
+  }
+}
 
 export function record(type: RecordType, content: Buffer): Buffer {
-  const data = Buffer.allocUnsafe(recordHeader + content.length);
-  writeNumber(data, 0, recordTypes[type]);
-  writeNumber(data, 8, data.length);
-  data.set(content, recordHeader);
-  return data;
+  const records = new Records();
+  records.add(type, content);
+  return records.bytes;
 }
 
 /** Encodes 64-bit little-endian numbers. */
 export function numbers(...values: readonly (number | bigint)[]): Buffer {
-  const data = Buffer.allocUnsafe(values.length * 8);
-  for (const [index, value] of values.entries()) writeNumber(data, index * 8, value);
-  return data;
-}
-
-/** `DataView` converts a bigint natively. `writeBigUInt64LE` allocates several temporary ones. */
-const scratch = new DataView(new ArrayBuffer(8));
-
-export function writeNumber(target: Buffer, offset: number, value: number | bigint): void {
-  scratch.setBigUint64(0, BigInt(value), true);
-  for (let byte = 0; byte < 8; byte++) target[offset + byte] = scratch.getUint8(byte);
+  const encoded = new GrowingBuffer();
+  for (const value of values) encoded.appendUint64(value);
+  return encoded.bytes;
 }
 
 const [key0, key1] = [0x83ac3f1cfbb450dbn, 0xaa4f1b6879369fbdn];

@@ -9,17 +9,7 @@ import { type JournalItemWithOffset, parseFingerprint } from '../changes/journal
 import type { UnchangedPart } from '../changes/unchanged.ts';
 import { aclRecords } from './acl.ts';
 import type { Catalog } from './catalog.ts';
-import {
-  asTree,
-  itemBytes,
-  nameHash,
-  numbers,
-  record,
-  recordHeader,
-  recordStart,
-  tailMarker,
-  writeNumber,
-} from './format.ts';
+import { asTree, itemBytes, nameHash, numbers, Records, recordHeader, tailMarker } from './format.ts';
 
 export interface PxarOutput {
   /** Number of bytes written so far. */
@@ -33,7 +23,7 @@ interface OpenFolder {
   /** Offset of the directory's name record. `entry` is the offset of the record that holds its mode. */
   readonly start: number;
   readonly entry: number;
-  readonly name: string;
+  readonly name: Buffer;
   /**
    * Three 64-bit numbers for each item: the hash of its name, the offset of its name record, and its length
    * including all its contents.
@@ -72,10 +62,11 @@ export async function writePxar(
 ): Promise<void> {
   const writer = new PxarWriter(output, catalog, last);
   for await (const member of readTar(bytes)) {
-    await writer.copyUpTo(member.entry.path);
+    const { path } = member.entry;
+    for (let part = last?.next(path); part; part = last?.next(path)) await writer.copy(part);
     await writer.add(member);
   }
-  await writer.copyUpTo(undefined);
+  for (let part = last?.next(undefined); part; part = last?.next(undefined)) await writer.copy(part);
   await writer.finish();
 }
 
@@ -88,6 +79,8 @@ class PxarWriter {
    * Backup Server follows a hard link only to a regular file.
    */
   private readonly specialFiles = new Map<string, FileEntry>();
+  /** Collects the records of one item. */
+  private readonly records = new Records();
 
   constructor(
     private readonly output: PxarOutput,
@@ -95,17 +88,13 @@ class PxarWriter {
     private readonly last: LastArchive | undefined,
   ) {}
 
-  /** Copies the unchanged parts of the previous archive that sort before `path`. */
-  async copyUpTo(path: string | undefined): Promise<void> {
-    for (let part = this.last?.next(path); part; part = this.last?.next(path)) await this.copy(part);
-  }
-
-  private async copy(part: UnchangedPart): Promise<void> {
+  /** Copies an unchanged part of the previous archive. */
+  async copy(part: UnchangedPart): Promise<void> {
     const { last } = this;
     await this.leaveUntil(parentOf(part.first));
     const shift = this.output.taken - part.start;
     let depth = 0;
-    let [name, start] = ['', 0];
+    let [name, start]: [Buffer, number] = [Buffer.alloc(0), 0];
     for await (const item of last?.items(part) ?? []) {
       if (item.path === undefined) {
         depth--;
@@ -128,37 +117,28 @@ class PxarWriter {
     const original = member.type === 'hardlink' ? this.specialFiles.get(member.link) : undefined;
     const entry = original ? { ...original, path: member.path } : member;
     const { path, type } = entry;
-    if (path === '') {
-      const start = this.output.taken;
-      this.open.push({ path, start, entry: start, name: '', items: new GrowingBuffer() });
-      await this.output.write(Buffer.concat(metadataRecords(entry)));
-      await this.last?.note(path, this.output.taken - start);
-      return;
-    }
-    await this.leaveUntil(parentOf(path));
+    const { records, output } = this;
+    const isRoot = path === '';
+    if (!isRoot && this.open.at(-1)?.path !== parentOf(path)) await this.leaveUntil(parentOf(path));
     const name = nameOf(path);
     // Read the offset only now, because closing directories has advanced the output.
-    const begin = this.output.taken;
-    const nameRecord = record('filename', encodeName(`${name}\0`));
-    if (type === 'folder') {
-      this.open.push({
-        path,
-        start: begin,
-        entry: begin + nameRecord.length,
-        name,
-        items: new GrowingBuffer(),
-      });
-      this.catalog.enter(name);
-      await this.output.write(Buffer.concat([nameRecord, ...metadataRecords(entry)]));
-      await this.last?.note(path, this.output.taken - begin);
+    const begin = output.taken;
+    if (!isRoot) records.addName('filename', name);
+    if (isRoot || type === 'folder') {
+      this.open.push({ path, start: begin, entry: begin + records.length, name, items: new GrowingBuffer() });
+      if (!isRoot) this.catalog.enter(name);
+      addMetadata(records, entry);
+      await output.write(records.take());
+      await this.last?.note(path, output.taken - begin);
       return;
     }
     this.catalog.add(name, entry);
-    const records =
-      type === 'hardlink'
-        ? [this.linkTo(entry.link, begin)]
-        : [...metadataRecords(entry), ...contentOf(entry)];
-    await this.output.write(Buffer.concat([nameRecord, ...records]));
+    if (type === 'hardlink') records.add('hardlink', this.linkTo(entry.link, begin));
+    else {
+      addMetadata(records, entry);
+      addContent(records, entry);
+    }
+    await output.write(records.take());
     if (type === 'file') await this.fill(entry.size, ranges, data);
     this.note(name, begin);
     const mayHaveLinks = (await this.last?.note(path, this.output.taken - begin)) ?? true;
@@ -190,7 +170,7 @@ class PxarWriter {
   private linkTo(first: string, start: number): Buffer {
     const place = this.fileOffsets.get(first);
     if (place === undefined) throw new Error(`'${first}' has another name, but is not there itself`);
-    return record('hardlink', Buffer.concat([numbers(start - place), encodeName(`${first}\0`)]));
+    return Buffer.concat([numbers(start - place), encodeName(`${first}\0`)]);
   }
 
   private async leaveUntil(path: string): Promise<void> {
@@ -202,61 +182,67 @@ class PxarWriter {
     const folder = this.open.pop();
     if (!folder) return;
     const start = this.output.taken;
-    await this.output.write(goodbyeRecord(folder, start));
+    addLookupTable(this.records, folder, start);
+    await this.output.write(this.records.take());
     await this.last?.note(undefined, this.output.taken - start);
     if (this.open.length === 0) return;
     await this.catalog.leave();
     this.note(folder.name, folder.start);
   }
 
-  private note(name: string, start: number, length = this.output.taken - start): void {
-    this.open.at(-1)?.items.append(numbers(nameHash(encodeName(name)), start, length));
+  private note(name: Buffer, start: number, length = this.output.taken - start): void {
+    const items = this.open.at(-1)?.items;
+    items?.appendUint64(nameHash(name));
+    items?.appendUint64(start);
+    items?.appendUint64(length);
   }
 }
 
-const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
+const nameOf = (path: string): Buffer => encodeName(path.slice(path.lastIndexOf('/') + 1));
 
-/** Returns the lookup table that ends a directory. `start` is the offset of the table. */
-function goodbyeRecord({ items: { bytes }, entry }: OpenFolder, start: number): Buffer {
+/** Appends the table that ends a directory. `start` is the offset of the table. */
+function addLookupTable(records: Records, { items: { bytes }, entry }: OpenFolder, start: number): void {
   const count = bytes.length / itemBytes;
-  const hashPart = (item: number, offset: number) => bytes.readUInt32LE(item * itemBytes + offset);
+  const items = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const half = (item: number, offset: number) => items.getUint32(item * itemBytes + offset, true);
+  const number = (item: number, offset: number) => half(item, offset) + half(item, offset + 4) * 2 ** 32;
   const sorted = Array.from({ length: count }, (_, item) => item).sort(
-    (a, b) => hashPart(a, 4) - hashPart(b, 4) || hashPart(a, 0) - hashPart(b, 0),
+    (a, b) => half(a, 4) - half(b, 4) || half(a, 0) - half(b, 0),
   );
-  const table = Buffer.alloc((count + 1) * itemBytes);
-  for (const [index, item] of asTree(sorted).entries()) {
-    const place = index * itemBytes;
-    bytes.copy(table, place, item * itemBytes, (item + 1) * itemBytes);
+  const tableBytes = (count + 1) * itemBytes;
+  records.begin('goodbye', tableBytes);
+  for (const item of asTree(sorted)) {
+    records.appendUint64(items.getBigUint64(item * itemBytes, true));
     // The table holds the distance back to the item instead of its offset.
-    const offset = table.readUInt32LE(place + 8) + table.readUInt32LE(place + 12) * 2 ** 32;
-    writeNumber(table, place + 8, start - offset);
+    records.appendUint64(start - number(item, 8));
+    records.appendUint64(number(item, 16));
   }
-  numbers(tailMarker, start - entry, table.length + recordHeader).copy(table, count * itemBytes);
-  return record('goodbye', table);
+  records.append(numbers(tailMarker, start - entry, tableBytes + recordHeader));
 }
 
-/** Returns the records for the file's mode, owner and attributes. */
-function metadataRecords(entry: FileEntry): Buffer[] {
+const entryBytes = 40;
+
+/** Appends the records for the file's mode, owner and attributes. */
+function addMetadata(records: Records, entry: FileEntry): void {
   const { type, mode, uid, gid, time, xattrs } = entry;
-  const kind = type === 'hardlink' ? modeTypes.file : modeTypes[type];
-  // The fields are the mode, the flags, the owner and group, and the modification time.
-  const facts = numbers(kind | mode, 0, 0, time.seconds, time.nanoseconds);
-  facts.writeUInt32LE(uid, 16);
-  facts.writeUInt32LE(gid, 20);
-  const plain = [...xattrs].filter(([key]) => key !== capabilities);
+  records.begin('entry', entryBytes);
+  records.appendUint64((type === 'hardlink' ? modeTypes.file : modeTypes[type]) | mode);
+  // No flags are set.
+  records.appendUint64(0);
+  records.appendUint32(uid);
+  records.appendUint32(gid);
+  records.appendUint64(time.seconds);
+  records.appendUint64(time.nanoseconds);
+  for (const [key, value] of xattrs)
+    if (key !== capabilities) records.add('xattr', Buffer.concat([encodeName(`${key}\0`), value]));
+  for (const encoded of aclRecords(entry.acl, entry.defaultAcl)) records.append(encoded);
   const kept = xattrs.get(capabilities);
-  return [
-    record('entry', facts),
-    ...plain.map(([key, value]) => record('xattr', Buffer.concat([encodeName(`${key}\0`), value]))),
-    ...aclRecords(entry.acl, entry.defaultAcl),
-    ...(kept ? [record('capabilities', kept)] : []),
-  ];
+  if (kept) records.add('capabilities', kept);
 }
 
-function contentOf({ type, size, link, device }: FileEntry): Buffer[] {
-  if (type === 'file') return [recordStart('payload', size)];
-  if (type === 'symlink') return [record('symlink', encodeName(`${link}\0`))];
-  if (type === 'character' || type === 'block')
-    return [record('device', numbers(device.major, device.minor))];
-  return [];
+/** The data of a regular file must follow. */
+function addContent(records: Records, { type, size, link, device }: FileEntry): void {
+  if (type === 'file') records.begin('payload', size);
+  if (type === 'symlink') records.addName('symlink', encodeName(link));
+  if (type === 'character' || type === 'block') records.add('device', numbers(device.major, device.minor));
 }
