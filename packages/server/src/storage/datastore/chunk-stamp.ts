@@ -5,7 +5,7 @@
  * or any later write leaves a file whose time and size do not match. Proxmox Backup Server uses only the
  * access time.
  */
-import type { Stats } from 'node:fs';
+import { type Stats, statSync, utimesSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 
 /** The stamp uses whole seconds, which network file systems and copying tools preserve. */
@@ -19,4 +19,15 @@ export function stamp(path: string, size: number): Promise<void> {
   const now = Math.floor(Date.now() / 1000);
   const past = now - 1;
   return utimes(path, now, past - ((past - size) % periodSeconds));
+}
+
+/** Updates the access time of a stamped chunk. Returns false for any other file, and after any error. */
+export function touchIfStampedSync(path: string): boolean {
+  try {
+    const file = statSync(path);
+    if (isStamped(file)) utimesSync(path, new Date(), file.mtime);
+    return isStamped(file);
+  } catch {
+    return false;
+  }
 }

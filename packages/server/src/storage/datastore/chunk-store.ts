@@ -5,18 +5,20 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { Stats } from 'node:fs';
+import { existsSync, type Stats } from 'node:fs';
 import { chown, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, ignoreNoSpace, makeFolders } from '../../host/files.ts';
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { run } from '../../host/process/exec.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { mapSyncFirst, syncFirstBatchSize } from '../../util/sync-first.ts';
 import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
 import { canOpen, isLocalFileSystem, readWhole, syncChunkFile, syncFile, writeNew } from './chunk-files.ts';
-import { isStamped, stamp } from './chunk-stamp.ts';
+import { isStamped, stamp, touchIfStampedSync } from './chunk-stamp.ts';
 import { corruptChunk, damagedFolder, ignoreMissing, missingChunk, vanishedChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf, type WriteGuard } from './datastore.ts';
@@ -92,10 +94,32 @@ export class ChunkStore {
     return true;
   }
 
-  /** Like `reuse`, but never reads the chunk. Returns false if it has no stamp. */
-  async reuseIfStamped(digest: string): Promise<boolean> {
-    const file = await this.retain(digest);
-    return file !== undefined && isStamped(file);
+  /** Like `reuse` for many chunks, but never reads one. Returns some of those that have no stamp, if there are any. */
+  reuseStamped(digests: readonly string[]): Promise<string[]> {
+    return this.findFailing(digests, touchIfStampedSync, async (digest) => {
+      const file = await this.retain(digest);
+      return file !== undefined && isStamped(file);
+    });
+  }
+
+  /**
+   * Tests the chunks in batches, and returns the failures of the first batch that has any. `passesSync` is a shortcut
+   * for a local disk. A share could block it for minutes, or answer from its cache.
+   */
+  private async findFailing(
+    digests: readonly string[],
+    passesSync: (path: string) => boolean,
+    passes: (digest: string) => Promise<boolean>,
+  ): Promise<string[]> {
+    const isLocal = await this.isLocal();
+    const shortcut = (digest: string) => (isLocal && passesSync(this.path(digest))) || undefined;
+    for (let first = 0; first < digests.length; first += syncFirstBatchSize) {
+      const batch = digests.slice(first, first + syncFirstBatchSize);
+      const results = await mapSyncFirst(batch, shortcut, passes);
+      if (results.includes(false)) return batch.filter((_, index) => !results[index]);
+      await setImmediate();
+    }
+    return [];
   }
 
   /**
@@ -214,17 +238,16 @@ export class ChunkStore {
   /** Rejects if one of the chunks is neither in the store nor in the trash. */
   async assertPresent(digests: readonly string[]): Promise<void> {
     this.trashDirs = undefined;
-    await mapConcurrent(digests.length, syncConcurrency, async (number) => {
-      const digest = digests[number] as string;
+    const [vanished] = await this.findFailing(digests, existsSync, async (digest) => {
       // Unlike `stat`, opening a file always asks the server.
       const isPresent = () => canOpen(this.path(digest));
-      if (await isPresent()) return;
+      if (await isPresent()) return true;
       await this.recover(digest);
-      if (await isPresent()) return;
+      if (await isPresent()) return true;
       // A local collection has seen this backup, and brings back what it has moved.
-      if ((await this.isLocal()) && (await this.findBlob(digest))) return;
-      throw vanishedChunk(digest);
+      return (await this.isLocal()) && (await this.findBlob(digest)) !== undefined;
     });
+    if (vanished !== undefined) throw vanishedChunk(vanished);
   }
 
   /**

@@ -13,10 +13,10 @@ import { run } from '../../host/process/exec.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { DataKey, formatKeyFile, parseKeyFile, parseMasterKey } from './data-key.ts';
-import { addChunk } from './datastore.ts';
+import { addChunk, digestOf } from './datastore.ts';
 import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
 import { collectGarbage } from './garbage-collection.ts';
-import { chunkSize, DynamicIndex, digestsIn, FixedIndex, sha256 } from './index-file.ts';
+import { chunkSize, DynamicIndex, digestsIn, FixedIndex, sha256, zerosDigest } from './index-file.ts';
 import { newManifest } from './manifest.ts';
 import { changeManifest, listSnapshots, readManifest, removeSnapshot } from './snapshots.ts';
 import { verifyBackup } from './verify.ts';
@@ -351,6 +351,25 @@ test.each([
   await second.finish();
   expect(await verify(second.name)).toEqual([]);
   expect(await previousIndex(100)).toBeDefined();
+});
+
+test('marks every chunk of a long index as used, and notices that the last one is gone', async () => {
+  const texts = Array.from({ length: 130 }, (_, number) => `chunk ${number}`);
+  const first = await backUp(100, texts);
+  await first.finish();
+  const last = first.store.path(hash(Buffer.from('chunk 129')));
+  await utimes(last, 1, (await stat(last)).mtime);
+  expect(await previousIndex(100)).toBeDefined();
+  expect((await stat(last)).atimeMs).toBeGreaterThan(1000);
+  const running = await backUp(101, texts);
+  await rm(last);
+  expect(await previousIndex(100)).toBeUndefined();
+  await expect(running.finish()).rejects.toThrow(basename(last));
+});
+
+test.each([1, 65_537, chunkSize])('computes the digest of %i zeros with and without a key', async (size) => {
+  for (const used of [undefined, key])
+    expect(zerosDigest(size, used)).toEqual(await digestOf(Buffer.alloc(size), used));
 });
 
 test('checks the chunks of an earlier version once and does not write them again', async () => {

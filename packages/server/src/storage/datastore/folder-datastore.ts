@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCode, makeFolders, syncFolder, writeFileAtomic } from '../../host/files.ts';
-import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { chooseBase } from './base-backup.ts';
 import { encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
@@ -61,7 +60,6 @@ import {
   writeManifest,
 } from './snapshots.ts';
 
-const statConcurrency = 16;
 const maxBackupsOfSmallStore = 200;
 
 export interface FolderDatastoreOptions extends DatastoreKeys {
@@ -246,16 +244,11 @@ export class NewFolderBackup implements NewBackup {
    */
   private async retainChunks(index: Buffer): Promise<boolean> {
     const { store } = this;
-    const digests = uniqueDigests(index);
-    let isIntact = true;
-    await mapConcurrent(digests.length, statConcurrency, async (number) => {
-      const digest = digests[number] as string;
-      if (!isIntact || (await store.reuseIfStamped(digest))) return;
-      isIntact = false;
+    const unstamped = await store.reuseStamped(uniqueDigests(index));
+    for (const digest of unstamped)
       if (!(await store.hasChunk(digest)) && !(await store.quarantined()).includes(digest))
         this.hasFoundLoss = true;
-    });
-    return isIntact;
+    return unstamped.length === 0;
   }
 
   async addBlob(name: string, data: Buffer): Promise<void> {

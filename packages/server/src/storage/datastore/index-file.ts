@@ -229,10 +229,16 @@ const zeroDigestCache = new Map<string, Buffer>();
 /** Returns the digest of an all-zero chunk of `length` bytes under the given key. */
 export function zerosDigest(length: number, key?: DataKey): Buffer {
   const name = `${length} ${key?.fingerprint ?? ''}`;
-  const known =
-    zeroDigestCache.get(name) ?? sha256(Buffer.concat([Buffer.alloc(length), key?.idKey ?? Buffer.alloc(0)]));
+  const known = zeroDigestCache.get(name) ?? hashZeros(length, key);
   zeroDigestCache.set(name, known);
   return known;
+}
+
+/** Hashes one small buffer repeatedly, because allocating the whole chunk would take longer than hashing it. */
+function hashZeros(length: number, key: DataKey | undefined): Buffer {
+  const [hash, zeros] = [createHash('sha256'), Buffer.alloc(64 * 1024)];
+  for (let left = length; left > 0; left -= zeros.length) hash.update(zeros.subarray(0, left));
+  return (key ? hash.update(key.idKey) : hash).digest();
 }
 
 function headerOf(magic: Buffer, created: number, uuid: Buffer, checksum: Buffer): Buffer {

@@ -8,6 +8,7 @@ import { type BigIntStats, lstatSync } from 'node:fs';
 import { type FileHandle, lstat, open, readdir } from 'node:fs/promises';
 import { run } from '../../../host/process/exec.ts';
 import { nameFromLatin1, nameToLatin1 } from '../../../util/file-name.ts';
+import { mapSyncFirst, syncFirstBatchSize } from '../../../util/sync-first.ts';
 import { fileFingerprint, type JournalItemWithOffset, type JournalWriter, typeOf } from './journal.ts';
 import { type ExcludeRule, excludeFileName, isExcluded, readExcludeFile } from './pxar-exclude.ts';
 
@@ -30,8 +31,6 @@ export interface ListedPart extends UnchangedPart {
  * reusing a part.
  */
 const defaultMinPartBytes = 4 * 1024 ** 2;
-const maxConcurrentStats = 64;
-const syncStatBudgetMs = 5;
 const listBytesPerWrite = 256 * 1024;
 
 export interface SearchOptions {
@@ -196,8 +195,8 @@ class Search {
       : inherited;
     const parts: ListedPart[] = [];
     let isWhole = true;
-    for (let place = 0; place < names.length; place += maxConcurrentStats) {
-      const paths = names.slice(place, place + maxConcurrentStats).map((name) => prefix + name);
+    for (let place = 0; place < names.length; place += syncFirstBatchSize) {
+      const paths = names.slice(place, place + syncFirstBatchSize).map((name) => prefix + name);
       const found = await lstatAll(paths.map((path) => this.locate(path)));
       if (this.unwritten.length >= listBytesPerWrite) await this.flush();
       for (const [index, stats] of found.entries()) {
@@ -243,21 +242,12 @@ class Search {
   }
 }
 
-/**
- * For a cached inode, the thread pool costs several times as much as the system call. So the calls are synchronous
- * until the storage turns out to be slow, and the remaining ones are concurrent.
- */
-async function lstatAll(paths: readonly Buffer[]): Promise<BigIntStats[]> {
-  const deadline = performance.now() + syncStatBudgetMs;
-  const found: BigIntStats[] = [];
-  for (const path of paths) {
-    if (performance.now() > deadline) break;
-    found.push(lstatSync(path, { bigint: true }));
-  }
-  return found.concat(
-    await Promise.all(paths.slice(found.length).map((path) => lstat(path, { bigint: true }))),
+const lstatAll = (paths: readonly Buffer[]): Promise<BigIntStats[]> =>
+  mapSyncFirst(
+    paths,
+    (path) => lstatSync(path, { bigint: true }),
+    (path) => lstat(path, { bigint: true }),
   );
-}
 
 /**
  * Syncs the file system, so that later writes through memory mappings are detected. Such a write updates the
