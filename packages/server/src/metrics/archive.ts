@@ -6,7 +6,7 @@
 import { openSqlite, type SqliteDatabase } from '../host/sqlite.ts';
 import { frames, type Point, type SeriesArchive, type Timeframe } from './series.ts';
 
-type Row = [frame: string, time: number, count: number, sum: string, max: string];
+type Row = [time: number, count: number, sum: string, max: string];
 
 export class MetricsArchive {
   private readonly db: SqliteDatabase;
@@ -23,7 +23,7 @@ export class MetricsArchive {
   /** Returns the archive of one series, such as `node`, `guest/100` or `storage/local`. */
   series(name: string): SeriesArchive {
     return {
-      load: () => this.load(name),
+      load: (frame, count) => this.load(name, frame, count),
       save: (points) => this.db.transaction(() => this.save(name, points)),
     };
   }
@@ -34,26 +34,27 @@ export class MetricsArchive {
 
   /** Removes the series without a point since that time, such as those of removed storages and migrated guests. */
   forgetIdle(sinceSeconds: number): void {
-    this.db
-      .prepare<[number]>(
-        'DELETE FROM points WHERE series IN (SELECT series FROM points GROUP BY series HAVING max(time) < ?)',
-      )
-      .run(sinceSeconds);
+    // The recursion jumps from one series to the next. GROUP BY would read the whole file.
+    const query = `WITH RECURSIVE names (name) AS (
+        SELECT min(series) FROM points
+        UNION ALL SELECT (SELECT min(series) FROM points WHERE series > name) FROM names WHERE name IS NOT NULL)
+      DELETE FROM points WHERE series IN (
+        SELECT name FROM names WHERE NOT EXISTS (SELECT 1 FROM points WHERE series = name AND time >= ?))`;
+    this.db.prepare<[number]>(query).run(sinceSeconds);
   }
 
   close(): void {
     this.db.close();
   }
 
-  private load(name: string): [Timeframe, Point][] {
-    const query = 'SELECT frame, time, count, sum, max FROM points WHERE series = ? ORDER BY time';
+  private load(name: string, frame: Timeframe, limit: number): Point[] {
+    const query =
+      'SELECT time, count, sum, max FROM points WHERE series = ? AND frame = ? ORDER BY time DESC LIMIT ?';
     return this.db
-      .prepare<[string], Row>(query)
-      .all(name)
-      .map(([frame, time, count, sum, max]) => [
-        frame as Timeframe,
-        { time, count, sum: JSON.parse(sum) as Point['sum'], max: JSON.parse(max) as Point['max'] },
-      ]);
+      .prepare<[string, string, number], Row>(query)
+      .all(name, frame, limit)
+      .map(([time, count, sum, max]) => ({ time, count, sum: JSON.parse(sum), max: JSON.parse(max) }))
+      .reverse();
   }
 
   private save(name: string, points: readonly (readonly [Timeframe, Point])[]): void {

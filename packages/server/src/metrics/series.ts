@@ -1,7 +1,7 @@
 /**
  * A time series with one ring buffer per time frame. Longer time frames use coarser steps. Each point stores
  * the average and maximum of the samples in its step. An optional archive persists the points across
- * restarts.
+ * restarts, and then holds the finished ones instead of the memory.
  */
 
 export type Timeframe = 'hour' | 'day' | 'week' | 'month' | 'year' | 'decade';
@@ -26,57 +26,58 @@ export interface Point {
 }
 
 export interface SeriesArchive {
-  /** Returns the stored points, oldest first. */
-  load(): (readonly [Timeframe, Point])[];
+  /** Returns the newest `count` stored points of a time frame, oldest first. */
+  load(frame: Timeframe, count: number): Point[];
   save(points: readonly (readonly [Timeframe, Point])[]): void;
 }
 
+const timeframes = Object.keys(frames) as Timeframe[];
+
 export class Series {
+  /** The points that may differ from the archive. A time frame has no ring before its first sample. */
   private readonly rings = new Map<Timeframe, Point[]>();
 
-  constructor(private readonly archive?: SeriesArchive) {
-    for (const [frame, point] of archive?.load() ?? []) {
-      const ring = this.rings.get(frame) ?? [];
-      this.rings.set(frame, ring);
-      ring.push(point);
-    }
-  }
+  constructor(private readonly archive?: SeriesArchive) {}
 
   /** Saves the points that are not yet archived. Call this before the process exits. */
   flush(): void {
-    const points = [...this.rings].flatMap(([frame, ring]) =>
-      // Points of the `hour` frame are saved only here, because they expire within about an hour anyway.
-      (frame === 'hour' ? ring : ring.slice(-1)).map((point) => [frame, point] as const),
-    );
-    this.archive?.save(points);
+    const points = [...this.rings].flatMap(([frame, ring]) => ring.map((point) => [frame, point] as const));
+    if (points.length > 0) this.archive?.save(points);
   }
 
   add(time: number, values: Measurement): void {
-    for (const [frame, { step, points }] of Object.entries(frames) as [
-      Timeframe,
-      { step: number; points: number },
-    ][]) {
-      const start = time - (time % step);
-      const ring = this.rings.get(frame) ?? [];
-      this.rings.set(frame, ring);
-      let last = ring[ring.length - 1];
-      if (last?.time !== start) {
-        if (last && frame !== 'hour') this.archive?.save([[frame, last]]);
-        last = { time: start, count: 0, sum: {}, max: {} };
-        ring.push(last);
-        if (ring.length > points) ring.shift();
-      }
-      last.count++;
-      for (const [key, value] of Object.entries(values)) {
-        last.sum[key] = (last.sum[key] ?? 0) + value;
-        last.max[key] = Math.max(last.max[key] ?? Number.NEGATIVE_INFINITY, value);
+    const entries = Object.entries(values);
+    for (const frame of timeframes) {
+      const point = this.pointAt(frame, time - (time % frames[frame].step));
+      point.count++;
+      for (const [key, value] of entries) {
+        point.sum[key] = (point.sum[key] ?? 0) + value;
+        point.max[key] = Math.max(point.max[key] ?? Number.NEGATIVE_INFINITY, value);
       }
     }
+  }
+
+  private pointAt(frame: Timeframe, time: number): Point {
+    // Points of the `hour` frame are saved only by `flush`, because they expire within about an hour anyway.
+    const archive = frame === 'hour' ? undefined : this.archive;
+    const capacity = archive ? 1 : frames[frame].points;
+    const ring = this.rings.get(frame) ?? this.archive?.load(frame, capacity) ?? [];
+    this.rings.set(frame, ring);
+    const last = ring.at(-1);
+    if (last?.time === time) return last;
+    if (last) archive?.save([[frame, last]]);
+    const point = { time, count: 0, sum: {}, max: {} };
+    if (ring.push(point) > capacity) ring.shift();
+    return point;
   }
 
   /** Returns the points of a time frame as `{time, cpu, …}` rows, oldest first. */
   read(frame: Timeframe, maximum = false): Record<string, number>[] {
-    return (this.rings.get(frame) ?? []).map((point) => {
+    const { points } = frames[frame];
+    const ring = this.rings.get(frame) ?? [];
+    const stored = frame === 'hour' && ring.length > 0 ? [] : (this.archive?.load(frame, points) ?? []);
+    const older = stored.filter(({ time }) => time < (ring[0]?.time ?? Infinity));
+    return [...older, ...ring].slice(-points).map((point) => {
       const row: Record<string, number> = { time: point.time };
       for (const [key, sum] of Object.entries(point.sum))
         row[key] = maximum ? (point.max[key] ?? 0) : sum / point.count;
