@@ -56,14 +56,24 @@ export interface HistoryEntry {
 
 /** Searches this node's copy of the history across documents, including deleted ones. */
 export interface HistoryIndex {
-  paths(): string[];
+  /** `pattern` is for SQLite's GLOB. */
+  paths(pattern?: string): string[];
   /** Returns the revision and the time in ms of each retained version. */
   times(path: string): (readonly [revision: number, time: number])[];
   /** Returns the last two versions up to this revision, newest first. */
   upTo(path: string, revision: number): HistoryEntry[];
-  /** Returns the retained versions that belong to an action, newest first. */
-  actionWrites(): ActionWrite[];
+  /**
+   * Returns the newest `count` versions between two times in ms, both inclusive, and all others that have the time of
+   * the oldest of them.
+   */
+  newest(fromMs: number, toMs: number, count: number): Version[];
+  /** Returns the revisions that belong to an action, newest first. `containing` is searched for in the action's JSON. */
+  actionRevisions(filter: { author?: string; containing?: string; limit?: number }): number[];
+  /** Returns all retained versions of the actions that have written one of these revisions, newest first. */
+  actionWrites(revisions: readonly number[]): ActionWrite[];
 }
+
+export type Version = readonly [path: string, revision: number, time: number];
 
 export interface ActionWrite extends Omit<HistoryEntry, 'text'> {
   readonly path: string;

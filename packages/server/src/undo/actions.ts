@@ -2,6 +2,7 @@
 import { parseAction } from '../config-store/action.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ActionWrite, ConfigStore } from '../config-store/store.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 
 /**
  * The methods whose config changes can be undone. Others also write these documents, but together with something that
@@ -40,11 +41,37 @@ export interface RecordedAction {
   readonly isUndone: boolean;
 }
 
-/** Returns the actions that this node's history retains, newest first. */
-export function recordedActions(store: Pick<ConfigStore, 'historyIndex'>): RecordedAction[] {
+type History = Pick<ConfigStore, 'historyIndex'>;
+
+/** Returns the revisions of the actions that have this string in their record. */
+export const revisionsWith = ({ historyIndex }: History, value: string): number[] =>
+  historyIndex?.actionRevisions({ containing: JSON.stringify(value) }) ?? [];
+
+/** Returns the revisions in which the documents were written whose paths match a GLOB pattern and `isWanted`. */
+function revisionsAt(
+  { historyIndex: index }: History,
+  pattern: string,
+  isWanted: (path: string) => boolean,
+): number[] {
+  const paths = index?.paths(pattern).filter(isWanted) ?? [];
+  return paths.flatMap((path) => index?.times(path).map(([revision]) => revision) ?? []);
+}
+
+/** Returns the revisions in which the configs of these guests were written, on any node. */
+export const guestRevisions = (store: History, vmids: readonly (number | undefined)[]): number[] =>
+  vmids.length === 0
+    ? []
+    : revisionsAt(store, 'nodes/*.conf', (path) => vmids.includes(parseGuestPath(path)?.vmid ?? 0));
+
+/**
+ * Returns the actions that have written one of these revisions, and all undos, newest first. The whole history would
+ * take too long, because it has up to 100 versions of each document.
+ */
+export function recordedActions(store: History, revisions: readonly number[]): RecordedAction[] {
   const actions = new Map<string, RecordedAction>();
   const undone = new Set<string>();
-  for (const write of store.historyIndex?.actionWrites() ?? []) {
+  const undos = revisions.length > 0 ? revisionsWith(store, 'reverts') : [];
+  for (const write of store.historyIndex?.actionWrites([...revisions, ...undos]) ?? []) {
     const tag = parseAction(write.action);
     if (!tag) continue;
     const { id, reverts } = tag;
@@ -82,20 +109,23 @@ export interface ActionWithTrash<Entry> extends RecordedAction {
 }
 
 /**
- * Returns the actions that have changed a setting or made one of the entries, newest first. An entry that the history
+ * Returns the actions that have changed a setting in one of the revisions or made one of the entries, newest first. An entry that the history
  * does not explain, as on a node that has joined later, is an action of its own.
  */
 export function actionsWithTrash<Entry extends Trashed>(
-  store: Pick<ConfigStore, 'historyIndex'>,
+  store: History,
   entries: readonly Entry[],
+  revisions: readonly number[],
 ): ActionWithTrash<Entry>[] {
   const unclaimed = new Map(entries.map((entry) => [entry.id, entry]));
+  const entryAt = (path: string) => unclaimed.get(catalog.trashEntry.match(path)?.word ?? '');
+  const ofEntries = revisionsAt(store, 'nodes/*/trash/*', (path) => entryAt(path) !== undefined);
   const claim = ({ path, author }: ActionWrite) => {
-    const entry = unclaimed.get(catalog.trashEntry.match(path)?.word ?? '');
+    const entry = entryAt(path);
     return entry?.user === author && unclaimed.delete(entry.id) ? [entry] : [];
   };
   // The oldest action that wrote an entry has made it. A later one may be a restore that has failed.
-  const all = recordedActions(store)
+  const all = recordedActions(store, [...revisions, ...ofEntries])
     .reverse()
     .map((action) => ({ ...action, trash: action.writes.flatMap(claim) }))
     .filter((action) => action.trash.length + action.configWrites.length > 0)

@@ -7,7 +7,7 @@ import type { ConfigStore, HistoryIndex } from '../config-store/store.ts';
 import { claimPath, parseGuestPath } from '../guests/core/guest-store.ts';
 import { currentIdentity, vmidWithUid } from '../guests/core/identity.ts';
 import { newestFirst, type TimelineQuery } from '../node/logs/timeline-query.ts';
-import { type RecordedAction, recordedActions } from './actions.ts';
+import { guestRevisions, type RecordedAction, recordedActions, revisionsWith } from './actions.ts';
 
 type Page = ResultOf<typeof clusterTimeline>;
 
@@ -48,9 +48,8 @@ function restoredEntry(index: HistoryIndex, { operations, writes }: RecordedActi
 function formerPeriods(store: ConfigStore, caller: Caller): Period[] {
   const index = store.historyIndex;
   if (!index) return [];
-  const actions = recordedActions(store);
   const periods = new Map<string, Period>();
-  for (const action of actions) {
+  for (const action of recordedActions(store, revisionsWith(store, 'trash.restore'))) {
     const { guest, timeMs = 0 } = restoredEntry(index, action) ?? {};
     if (guest?.uid === undefined || currentIdentity(store, guest.vmid)?.uid === guest.uid) continue;
     const { vmid } = guest;
@@ -61,6 +60,7 @@ function formerPeriods(store: ConfigStore, caller: Caller): Period[] {
       writes.some(
         ({ path, time }) => time >= claim.fromMs && time <= claim.toMs && parseGuestPath(path)?.vmid === vmid,
       );
+    const actions = recordedActions(store, guestRevisions(store, [vmid]));
     const upids = new Set(actions.filter(hasWritten).map(({ upid }) => upid));
     periods.set(`${vmid} ${claim.toMs}`, { vmid, presentVmid, ...claim, upids });
   }

@@ -17,8 +17,10 @@ function irreversibles(actions: string[][], trashed: string[] = [], tasks: TaskR
   const guest = { vmid: 100, type: 'qemu', name: 'web', fingerprint: '' };
   const record = JSON.stringify({ kind: 'guest', timeMs: 1, user, guest, volumes: [] });
   const upTo = (path: string) => [{ text: null }, { text: path === entry ? record : 'name: web\n' }];
-  const store = { historyIndex: { actionWrites: () => writes.toReversed(), upTo } };
-  return ownIrreversibles(partial(store), user, new Set(trashed), tasks).map(({ describe }) =>
+  const store = {
+    historyIndex: { actionWrites: () => writes.toReversed(), actionRevisions: () => [], upTo },
+  };
+  return ownIrreversibles(partial(store), user, new Set(trashed), tasks, []).map(({ describe }) =>
     String(describe()),
   );
 }

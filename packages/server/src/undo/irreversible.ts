@@ -6,7 +6,7 @@ import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
-import { isReversibleOperation, type RecordedAction, recordedActions } from './actions.ts';
+import { isReversibleOperation, type RecordedAction, recordedActions, revisionsWith } from './actions.ts';
 import { describeDeletingTask, describeDestruction } from './destruction-text.ts';
 
 export type TaskRow = ResultOf<typeof clusterTasks>[number];
@@ -34,14 +34,15 @@ function destructiveOperation({ operations, writes }: RecordedAction): string | 
   return [...operations].find((operation) => isDestructive(operation) || replacesGuest(operation));
 }
 
-/** Returns them newest first. `trashed` has the IDs of the actions whose data is in the trash. */
+/** Searches the actions of `revisions`, and returns them newest first. `trashed` has the IDs of the actions whose data is in the trash. */
 export function ownIrreversibles(
   store: Pick<ConfigStore, 'historyIndex'>,
   user: string,
   trashed: ReadonlySet<string>,
   tasks: readonly TaskRow[],
+  revisions: readonly number[],
 ): Irreversible[] {
-  const actions = recordedActions(store);
+  const actions = recordedActions(store, [...revisions, ...revisionsWith(store, 'trash.restore')]);
   const restored = new Set<string>();
   const found: Irreversible[] = [];
   for (const action of actions) {

@@ -38,7 +38,8 @@ export function withUndoIds(
   const finished = trashEntries(store, settings.node).filter(({ unfinished }) => !unfinished);
   const trash = entriesFor(store, caller, finished).map((entry) => ({ ...entry, time: entry.timeMs / 1000 }));
   const actions = new Map<number | string, Action>();
-  for (const action of actionsWithTrash(store, trash)) {
+  const revisions = entries.map(({ id }) => revisionOfEntry(id)).filter(Number.isInteger);
+  for (const action of actionsWithTrash(store, trash, revisions)) {
     if (isSpent(action)) continue;
     for (const { upid } of action.trash) if (upid !== undefined) actions.set(upid, action);
     for (const { revision } of action.configWrites) actions.set(revision, action);

@@ -11,7 +11,7 @@ import { guestLabel, parseGuestPath } from '../guests/core/guest-store.ts';
 import { guestOfDocument, maySeeDocument, type Reader } from '../node/logs/shown-config.ts';
 import { shownChanges } from '../node/logs/timeline-config.ts';
 import { guestVisibility } from '../node/logs/timeline-query.ts';
-import { type ActionWithTrash, actionsWithTrash, isSpent } from './actions.ts';
+import { type ActionWithTrash, actionsWithTrash, guestRevisions, isSpent, revisionsWith } from './actions.ts';
 import { type ConfigUndo, planConfigUndo } from './config-undo.ts';
 import { describeIrreversible, type Irreversible, ownIrreversibles, type TaskRow } from './irreversible.ts';
 import type { UndoRequest } from './objects.ts';
@@ -35,9 +35,15 @@ export interface Undoable extends Candidate {
   readonly isSuperseded: boolean;
 }
 
-const candidates = ({ store, trash }: UndoContext): Candidate[] => actionsWithTrash(store, trash);
+const firstSearchedWrites = 256;
 
 const isState = ({ kind }: TrashRow): boolean => kind === 'rollback' || kind === 'restore';
+
+/** Includes the actions that may have superseded a state in the trash. */
+function candidates({ store, trash }: UndoContext, revisions: readonly number[]): Candidate[] {
+  const vmids = trash.filter(isState).map(({ vmid }) => vmid);
+  return actionsWithTrash(store, trash, [...revisions, ...guestRevisions(store, vmids)]);
+}
 
 /** `all` has the newest action first. */
 function withPlan(store: ConfigStore, candidate: Candidate, all: readonly Candidate[]): Undoable | undefined {
@@ -60,10 +66,9 @@ export async function ownActions(
   tasks: readonly TaskRow[],
 ): Promise<UndoableAction[]> {
   const { store, node, caller } = context;
-  const all = candidates(context);
+  const { all, undoables, revisions } = await searchOwn(context, limit);
   const trashed = new Set(all.filter(({ trash }) => trash.length > 0).map(({ id }) => id));
-  const undoables = await ownUndoables(context, all, limit);
-  const irreversibles = ownIrreversibles(store, caller.user, trashed, tasks).filter(
+  const irreversibles = ownIrreversibles(store, caller.user, trashed, tasks, revisions).filter(
     ({ id }) => !undoables.some((undoable) => undoable.id === id),
   );
   // Undoable actions keep the order of the history, which does not depend on the clocks of the nodes.
@@ -77,6 +82,19 @@ export async function ownActions(
         ? describeUndoable(context, action)
         : describeIrreversible(action, { user: caller.user, node }),
     );
+}
+
+/** Reads more and more of the caller's newest writes, until they contain `limit` undoable actions or are complete. */
+async function searchOwn(context: UndoContext, limit: number) {
+  for (let count = firstSearchedWrites; ; count *= 8) {
+    const filter = { author: context.caller.user, limit: count };
+    const revisions = context.store.historyIndex?.actionRevisions(filter) ?? [];
+    const all = candidates(context, revisions);
+    const undoables = await ownUndoables(context, all, limit);
+    // An action with an entry in the trash can be older than these writes, and others can be missing in between.
+    const last = undoables[limit - 1]?.writes[0]?.revision ?? 0;
+    if (last >= (revisions[count - 1] ?? 0)) return { all, undoables, revisions };
+  }
 }
 
 async function ownUndoables(
@@ -103,12 +121,26 @@ function isBackToFormerState({ trash, config }: Undoable): boolean {
   }
 }
 
+function decodedUpid(text: string): string {
+  try {
+    return decodeURI(text);
+  } catch {
+    return text;
+  }
+}
+
 /** `id` is that of an action, a timeline entry, a task or an entry in the trash. */
 export async function findUndoable(context: UndoContext, id: string): Promise<Undoable | undefined> {
   const revision = revisionOfEntry(id);
   const task = id.replace(/^\d{15}-a/, '');
   const isTask = (upid: string | undefined) => upid !== undefined && [upid, encodeURI(upid)].includes(task);
-  const all = candidates(context);
+  const named = new Set([id, task, decodedUpid(task)]);
+  const all = candidates(
+    context,
+    Number.isInteger(revision)
+      ? [revision]
+      : [...named].flatMap((name) => revisionsWith(context.store, name)),
+  );
   const candidate = all.find(
     (action) =>
       action.id === id ||

@@ -51,16 +51,21 @@ export function prepareSchema(database: SqliteDatabase): void {
   addActionColumn(database);
 }
 
-/** The column is optional, so a program that does not know it can still use the file. */
+/** The SQL expression for the ID in the column `action`. A query must repeat it exactly to use its index. */
+export const actionIdSql = "iif(json_valid(action), action ->> 'id', NULL)";
+
+/** The column and the indexes are optional, so a program that does not know them can still use the file. */
 function addActionColumn(database: SqliteDatabase): void {
-  const query = "SELECT 1 FROM sqlite_schema WHERE name = 'history_of_actions'";
-  const exists = () => database.prepare<[], [number]>(query).get() !== undefined;
-  if (exists()) return;
+  const query = 'SELECT 1 FROM sqlite_schema WHERE name = ?';
+  const exists = (name: string) => database.prepare<[string], [number]>(query).get(name) !== undefined;
+  if (exists('history_of_times')) return;
   database.transaction(() => {
-    if (exists()) return;
+    if (!exists('history_of_actions')) database.exec('ALTER TABLE history ADD COLUMN action TEXT');
     database.exec(`
-      ALTER TABLE history ADD COLUMN action TEXT;
-      CREATE INDEX history_of_actions ON history (revision, path, time, author, action) WHERE action IS NOT NULL;
+      CREATE INDEX IF NOT EXISTS history_of_actions ON history (revision, path, time, author, action)
+        WHERE action IS NOT NULL;
+      CREATE INDEX IF NOT EXISTS history_of_action_ids ON history (${actionIdSql}) WHERE action IS NOT NULL;
+      CREATE INDEX IF NOT EXISTS history_of_times ON history (time);
     `);
   });
 }

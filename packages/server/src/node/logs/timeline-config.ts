@@ -4,7 +4,7 @@ import { formatNodePort, formatPortSpan } from '@ryokan/api/display/port-span.ts
 import type { TimelineEntry } from '@ryokan/api/methods/node/timeline.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import { catalog, identifyDocument } from '../../config-store/catalog/catalog.ts';
-import type { ConfigStore, HistoryIndex } from '../../config-store/store.ts';
+import type { ConfigStore, HistoryIndex, Version } from '../../config-store/store.ts';
 import { keptChanges } from '../../config-store/transaction.ts';
 import { guestLabel, parseGuestPath } from '../../guests/core/guest-store.ts';
 import { changedLines } from '../../util/line-diff.ts';
@@ -25,12 +25,13 @@ interface Write {
   readonly time: number;
   readonly revision: number;
   readonly vmid: number | undefined;
-  readonly paths: { readonly path: string; readonly isTruncated: boolean }[];
+  readonly paths: string[];
 }
 
 const maxChangedLines = 100;
 /** Number of database queries between two turns of the event loop. */
 const queriesPerTurn = 20;
+const versionsPerBatch = 500;
 
 export async function configEntries(
   store: ConfigStore,
@@ -42,9 +43,10 @@ export async function configEntries(
   const maySeeGuest = guestVisibility(store, reader);
   const seesAuthors = reader.can('/', ['Sys.Audit']);
   const entries: TimelineEntry[] = [];
-  for (const [position, write] of (await listWrites(index, reader, query)).entries()) {
+  let position = 0;
+  for await (const write of listWrites(index, reader, query)) {
     if (entries.length >= query.limit) break;
-    if (position % queriesPerTurn === 0) await nextTurn();
+    if (position++ % queriesPerTurn === 0) await nextTurn();
     const { id, time, vmid } = write;
     if (vmid !== undefined && !(await maySeeGuest(vmid, time))) continue;
     const change = describe(index, write);
@@ -65,30 +67,53 @@ export async function configEntries(
   return entries;
 }
 
-async function listWrites(index: HistoryIndex, reader: Reader, query: TimelineQuery): Promise<Write[]> {
+/** Yields the versions that the reader may see in batches. Each batch is older than the previous one. */
+async function* visibleVersions(
+  index: HistoryIndex,
+  reader: Reader,
+  query: TimelineQuery,
+): AsyncGenerator<Version[]> {
   const { fromMs, toMs } = timeRange(query);
+  if (query.vmid === undefined && reader.canEverywhere(['VM.Audit'])) {
+    for (let endMs = toMs; ;) {
+      const versions = index.newest(fromMs, endMs, versionsPerBatch);
+      if (versions.length === 0) return;
+      yield versions.filter(([path]) => maySeeDocument(reader, path));
+      endMs = versions.reduce((oldest, [, , time]) => Math.min(oldest, time), endMs) - 1;
+      await nextTurn();
+    }
+  }
+  // Few of all versions are of interest, so it is faster to read them by document.
   const paths = index
     .paths()
     .filter(
       (path) => query.vmid === undefined || guestOfDocument(path) === query.vmid || hasGuestSections(path),
     )
     .filter((path) => maySeeDocument(reader, path));
-  const writes = new Map<string, Write>();
+  const versions: Version[] = [];
   for (const [position, path] of paths.entries()) {
     if (position % queriesPerTurn === 0) await nextTurn();
-    const vmid = query.vmid ?? guestOfDocument(path);
-    const name = parseGuestPath(path) ? String(vmid) : encodeURI(path);
-    const versions = index.times(path);
-    for (const [revision, time] of versions) {
-      if (time < fromMs || time > toMs) continue;
+    for (const [revision, time] of index.times(path))
+      if (time >= fromMs && time <= toMs) versions.push([path, revision, time]);
+  }
+  yield versions;
+}
+
+/** Yields the newest first. */
+async function* listWrites(index: HistoryIndex, reader: Reader, query: TimelineQuery): AsyncGenerator<Write> {
+  for await (const versions of visibleVersions(index, reader, query)) {
+    const writes = new Map<string, Write>();
+    for (const [path, revision, time] of versions) {
+      const vmid = query.vmid ?? guestOfDocument(path);
+      const name = parseGuestPath(path) ? String(vmid) : encodeURI(path);
       const id = entryId(time, `c${String(revision).padStart(16, '0')}.${name}`);
       if (!isOnPage(query, id)) continue;
       const write = writes.get(id) ?? { id, time, revision, vmid, paths: [] };
-      write.paths.push({ path, isTruncated: versions.length >= keptChanges });
+      write.paths.push(path);
       writes.set(id, write);
     }
+    yield* [...writes.values()].sort(newestFirst);
   }
-  return [...writes.values()].sort(newestFirst);
 }
 
 /** Returns undefined if nothing of interest has changed, or if the former content is unknown. */
@@ -99,10 +124,11 @@ function describe(
   let author = '';
   let from: { path: string; text: string } | undefined;
   let to: typeof from;
-  for (const { path, isTruncated } of paths) {
+  for (const path of paths) {
+    const isTruncated = () => index.times(path).length >= keptChanges;
     const [version, previous] = index.upTo(path, revision);
     // A node that joins a cluster copies all documents, without an author.
-    if (version?.revision !== revision || (!previous && (isTruncated || version.author === ''))) continue;
+    if (version?.revision !== revision || (!previous && (isTruncated() || version.author === ''))) continue;
     author = version.author;
     if (version.text !== null) to = { path, text: version.text };
     if (typeof previous?.text === 'string') from = { path, text: previous.text };

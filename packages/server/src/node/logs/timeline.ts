@@ -61,10 +61,15 @@ export async function clusterEntries(
       missing.push(node);
       return [];
     });
-  const parts = await Promise.all([
-    ...(query.kind === 'config' ? [] : [...[...peers].map(readPeer), nodeEntries(services, caller, query)]),
-    (query.kind ?? 'config') === 'config' ? configEntries(services.store, caller, query) : [],
-  ]);
+  const parts: TimelineEntry[][] = await Promise.all(
+    query.kind === 'config' ? [] : [...[...peers].map(readPeer), nodeEntries(services, caller, query)],
+  );
+  if ((query.kind ?? 'config') === 'config') {
+    // Older changes cannot be on this page. Most versions only set or clear a lock, so a search for more is long.
+    const oldestMs = parts.flat().sort(newestFirst)[query.limit - 1]?.time ?? 0;
+    const since = Math.max(query.since ?? 0, Math.floor(oldestMs / 1000));
+    parts.push(await configEntries(services.store, caller, { ...query, since }));
+  }
   const entries = parts.flat().sort(newestFirst).slice(0, query.limit);
   const next = entries[query.limit - 1]?.id;
   return { entries, ...(next === undefined ? {} : { next }), missing: missing.sort() };
