@@ -10,14 +10,16 @@ import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 import type { ServedDisk } from '../../storage/images/nbd/server.ts';
 import { stagingPath } from '../../storage/sources/uploads/staging.ts';
-import { extract, listFolder } from '../core/files/file-system.ts';
+import { extract, listFolder, scanFolders } from '../core/files/file-system.ts';
 import { addExtractedTree, notExtractedFile } from '../core/files/folder-archive.ts';
 import { noSuchFile } from '../core/files/image-program.ts';
+import { MetadataBlocks } from '../core/files/metadata-blocks.ts';
 import { partsOf } from '../core/files/partitions.ts';
 import { hasPendingJournal } from '../core/files/pending-journal.ts';
+import { scanOnce } from '../core/files/scan-cache.ts';
 import { withServedFile } from '../core/files/served-file.ts';
 import type { BackupSource } from '../core/source.ts';
-import type { BackupEntry, FileBrowser } from '../core/strategy.ts';
+import type { BackupEntry, FileBrowser, PathInBackup } from '../core/strategy.ts';
 import { diskIn } from './stored-disks.ts';
 import { withUnpackedDisk } from './unpacked-disk.ts';
 import { withVmSource } from './vm-source.ts';
@@ -44,9 +46,10 @@ export const vmFiles: FileBrowser = {
       }
       const content = await requirePart(image, part);
       const warning = path === '' ? await journalWarning(content) : {};
-      const files = await withServedFile(scratch, content, signal, (served) =>
-        listFolder(served, path, signal),
-      );
+      const { folders } = await scanFileSystem(scratch, { backup, place, signal }, content);
+      const files =
+        folders?.list(path) ??
+        (await withServedFile(scratch, content, signal, (served) => listFolder(served, path, signal)));
       return files.map((file) => ({ ...file, ...warning }));
     });
   },
@@ -56,7 +59,8 @@ export const vmFiles: FileBrowser = {
     const extractTo = (output: Parameters<typeof extract>[2]) =>
       withDisk(scratch, backup, disk, async (image) => {
         const content = await requirePart(image, part);
-        const metadata = await withServedFile(scratch, content, signal, (served) =>
+        const { blocks } = await scanFileSystem(scratch, { backup, place, signal }, content);
+        const metadata = await withServedFile(scratch, blocks.over(content), signal, (served) =>
           extract(served, path, output, signal),
         );
         return { metadata, result: await journalWarning(content) };
@@ -82,6 +86,17 @@ export const vmFiles: FileBrowser = {
     }
   },
 };
+
+function scanFileSystem(scratch: string, { backup, place, signal }: PathInBackup, content: ServedDisk) {
+  const { disk, part } = splitBackupPath(place);
+  return scanOnce(backup, `${disk}/${part}`, signal, async () => {
+    const blocks = new MetadataBlocks();
+    const folders = await withServedFile(scratch, blocks.over(content, { records: true }), signal, (served) =>
+      scanFolders(served, signal),
+    );
+    return { folders, blocks, bytes: blocks.bytes + (folders?.bytes ?? 0) };
+  });
+}
 
 async function journalWarning(content: ServedDisk): Promise<Pick<BackupEntry, 'warning'>> {
   if (!(await hasPendingJournal(content))) return {};

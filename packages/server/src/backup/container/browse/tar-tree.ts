@@ -1,14 +1,13 @@
 /** Browses a tar backup. The first request scans and verifies the whole archive, and later ones use its index. */
-import { open, stat } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
-import { LRUCache } from 'lru-cache';
 import { compressionOf } from '../../../host/archive-compression.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { parentOf } from '../../../util/file-name.ts';
-import { KeyedQueue } from '../../../util/keyed-queue.ts';
 import { tarEnd } from '../../../util/tar.ts';
 import { readTar } from '../../../util/tar-stream/tar-reader.ts';
 import type { FoundFile } from '../../core/files/found-file.ts';
+import { scanOnce } from '../../core/files/scan-cache.ts';
 import { TimeSlices } from '../../core/files/time-slices.ts';
 import type { BackupSource } from '../../core/source.ts';
 import { openStream, tarStreamFile } from '../stored-files.ts';
@@ -16,38 +15,12 @@ import { type BackupTree, foundFile, type MemberVisitor, missingLinkTarget, name
 import { readArchiveFile, visitFiles } from './scan.ts';
 import { type ByteRange, checkedBlockBytes, type IndexedEntry, TarIndex } from './tar-index.ts';
 
-const maxCachedBytes = 128 * 1024 ** 2;
-const maxIdleMs = 60 * 60_000;
-
-const indexes = new LRUCache<string, TarIndex>({
-  maxSize: maxCachedBytes,
-  // A larger index displaces all others, because it is the most expensive one to build again.
-  sizeCalculation: ({ bytes }) => Math.min(bytes, maxCachedBytes),
-  ttl: maxIdleMs,
-  ttlAutopurge: true,
-  updateAgeOnGet: true,
-});
-const scans = new KeyedQueue();
-
 export async function openTarTree(backup: BackupSource, signal: AbortSignal): Promise<BackupTree> {
-  const key = await identityOf(backup);
-  const index = await scans.run([key], async () => {
-    signal.throwIfAborted();
-    const known = indexes.get(key) ?? (await scanArchive(backup, signal));
-    indexes.set(key, known);
-    return known;
-  });
+  const index = await scanOnce(backup, 'archive', signal, () => scanArchive(backup, signal));
   return {
     list: (folder) => list(index, folder, new TimeSlices(signal)),
     read: (paths, visit) => read(backup, index, paths, signal, visit),
   };
-}
-
-/** Returns a string that changes with the content of the archive, and with the key that opens it. */
-async function identityOf(backup: BackupSource): Promise<string> {
-  if (typeof backup !== 'string') return JSON.stringify([backup.name, backup.files, backup.key?.fingerprint]);
-  const { dev, ino, size, mtimeNs, ctimeNs } = await stat(backup, { bigint: true });
-  return [backup, dev, ino, size, mtimeNs, ctimeNs].join(' ');
 }
 
 async function scanArchive(backup: BackupSource, signal: AbortSignal): Promise<TarIndex> {

@@ -3,13 +3,13 @@
  * data written by a guest.
  */
 
-import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { sevenZip } from '../../../storage/sources/uploads/seven-zip.ts';
-import { decodeName, parentOf } from '../../../util/file-name.ts';
+import { decodeName } from '../../../util/file-name.ts';
+import { FolderIndex } from './folder-index.ts';
 import type { FileMetadata, FoundFile, MetadataLookup } from './found-file.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
-import { noSuchFile, runOnImage } from './image-program.ts';
+import { runOnImage } from './image-program.ts';
 
 /** Without this option, the alternate data streams of NTFS are appended to the content of a file. */
 const noStreams = '-sns-';
@@ -22,27 +22,20 @@ const noSearch = '-t*:s0';
 
 /** Lists a directory of the file system in `image`, such as `etc/ssh`, or '' for the root. */
 export async function listFolder(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
-  if (await needsGrub(image)) return listByGrub(image, folder, signal);
-  const found = await listChildren(image, folder, signal);
-  if (found.length > 0 || folder === '') return found;
-  // 7-Zip lists a missing directory like an empty one.
-  const siblings = await listChildren(image, parentOf(folder), signal);
-  if (siblings.some(({ name, type }) => name === basename(folder) && type === 'folder')) return [];
-  throw noSuchFile(folder);
+  return (await scanFolders(image, signal))?.list(folder) ?? listByGrub(image, folder, signal);
 }
 
-async function listChildren(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
-  const prefix = folder === '' ? '' : `${folder}/`;
-  // 7-Zip prints a line break in a name as `_`, but matches patterns against the real name.
-  const pattern = prefix.replaceAll('_', '?');
-  const includeArgs = folder === '' ? [] : [`-i!${pattern}*`];
-  const found: FoundFile[] = [];
-  const args = [...includeArgs, `-x!${pattern}*/*`, '--', '/image'];
-  await forEachListed(image, args, signal, ({ path, metadata: _metadata, ...file }) => {
-    const name = path.slice(prefix.length);
-    if (path.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ ...file, name });
-  });
-  return found;
+/**
+ * Lists all directories, because 7-Zip reads all of them in any case. Returns undefined for a file system that GRUB
+ * reads, one directory at a time.
+ */
+export async function scanFolders(image: string, signal: AbortSignal): Promise<FolderIndex | undefined> {
+  if (await needsGrub(image)) return undefined;
+  const index = new FolderIndex();
+  await forEachListed(image, ['--', '/image'], signal, ({ path, metadata: _metadata, ...file }) =>
+    index.add(path, file),
+  );
+  return index;
 }
 
 async function forEachListed(
@@ -137,12 +130,11 @@ function ntfsOverrides(values: ReadonlyMap<string, string>): Partial<Listed> {
 /** Parses a 7-Zip listing, which consists of blocks of `Key = value` lines separated by empty lines. */
 export function parseListing(text: string): Listed[] {
   return text.split(/\n\n+/).flatMap((block) => {
-    const values = new Map(
-      block.split('\n').flatMap((line) => {
-        const [, key, value] = /^([\w ]+) = ?(.*)$/s.exec(line) ?? [];
-        return key === undefined ? [] : [[key, value ?? ''] as const];
-      }),
-    );
+    const values = new Map<string, string>();
+    for (const line of block.split('\n')) {
+      const end = line.indexOf(' =');
+      if (end > 0) values.set(line.slice(0, end), line.slice(end + 3));
+    }
     const path = values.get('Path');
     if (!path) return [];
     const mode = values.get('Mode') ?? '';
