@@ -4,7 +4,7 @@
  * chunk.
  */
 import { DamageError, unusableIndex } from './damage.ts';
-import { digestsIn } from './index-file.ts';
+import { forEachDigestAt } from './index-file.ts';
 
 const prefixBytes = 6;
 
@@ -13,8 +13,9 @@ export class DigestSet {
   private slots = new Float64Array(1024);
   private count = 0;
 
-  add(digest: Buffer): void {
-    const value = digest.readUIntBE(0, prefixBytes) + 1;
+  /** Adds the digest that starts at `position`. */
+  add(bytes: Buffer, position = 0): void {
+    const value = bytes.readUIntBE(position, prefixBytes) + 1;
     const slot = this.slotOf(value);
     if (this.slots[slot] === value) return;
     this.slots[slot] = value;
@@ -24,7 +25,7 @@ export class DigestSet {
   /** Adds the chunks of an index file. Throws if the file is corrupt. */
   addIndex(path: string, file: Buffer): void {
     try {
-      for (const digest of digestsIn(file)) this.add(digest);
+      forEachDigestAt(file, (position) => this.add(file, position));
     } catch (error) {
       throw error instanceof DamageError ? unusableIndex(path) : error;
     }
@@ -42,8 +43,10 @@ export class DigestSet {
 
   private slotOf(value: number): number {
     const { slots } = this;
-    let slot = value % slots.length;
-    while (slots[slot] !== 0 && slots[slot] !== value) slot = (slot + 1) % slots.length;
+    // The length is a power of two, and `%` is slow for numbers beyond 32 bits.
+    const mask = slots.length - 1;
+    let slot = value & mask;
+    while (slots[slot] !== 0 && slots[slot] !== value) slot = (slot + 1) & mask;
     return slot;
   }
 

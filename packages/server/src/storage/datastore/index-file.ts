@@ -215,6 +215,14 @@ export function* digestsIn(file: Buffer): Generator<Buffer> {
   else for (const { digest } of FixedIndex.decode(file).runs()) yield digest;
 }
 
+/** Calls `visit` with the position of each digest in an index file. Unlike `digestsIn`, it creates no objects. */
+export function forEachDigestAt(file: Buffer, visit: (position: number) => void): void {
+  const isDynamic = file.subarray(0, 8).equals(dynamicMagic);
+  const { count } = isDynamic ? DynamicIndex.decode(file) : FixedIndex.decode(file);
+  const entrySize = isDynamic ? dynamicEntrySize : digestSize;
+  for (let chunk = 1; chunk <= count; chunk++) visit(headerSize + chunk * entrySize - digestSize);
+}
+
 /** Returns each digest of the index files once, in hex. */
 export function uniqueDigests(...files: readonly Buffer[]): string[] {
   const found = new Set<string>();
