@@ -1,8 +1,14 @@
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { describe, expect, it, vi } from 'vitest';
-import { guestOfDocument, patchResources, patchTasks, refreshBackupCoverage } from './live.ts';
+import {
+  changesOnlyUsage,
+  guestOfDocument,
+  patchResources,
+  patchTasks,
+  refreshBackupCoverage,
+} from './live.ts';
 import { callKey, queryClient } from './query.ts';
-import type { Resource, Task } from './rows.ts';
+import type { Resource, ResourceChange, Task } from './rows.ts';
 
 const row = (vmid: number, status: string): Resource => ({
   id: `qemu/${vmid}`,
@@ -39,6 +45,19 @@ describe('live event patching', () => {
       [102, 'running'],
       [103, 'stopped'],
     ]);
+  });
+  it('may delay a change of usage figures, but no other change', () => {
+    const running = { ...row(100, 'running'), lock: 'backup' };
+    const mayWait = (change: ResourceChange) => changesOnlyUsage([running], new Map([[change.id, change]]));
+    expect(mayWait({ ...running, cpu: 0.5, uptime: 9 })).toBe(true);
+    const others = [
+      { ...running, status: 'stopped' },
+      { ...running, name: 'web' },
+      row(100, 'running'),
+      row(101, 'running'),
+      { id: running.id, removed: 1 as const },
+    ];
+    expect(others.filter(mayWait)).toEqual([]);
   });
   it('sorts running tasks first, then newest first, without duplicates', () => {
     const next = patchTasks(

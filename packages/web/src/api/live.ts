@@ -17,6 +17,8 @@ export const tasksKey = callKey(clusterTasks, {});
 /** Maximum number of tasks cached for the task drawer. The task pages fetch more on their own. */
 const maxCachedTasks = 200;
 const flushMs = 120;
+/** Each node reports the usage of its guests at its own time, and each update renders everything that lists guests. */
+const usageFlushMs = 1500;
 
 export type Connection = 'connecting' | 'live' | 'lost';
 
@@ -69,6 +71,7 @@ export function patchTasks(rows: readonly Task[], changes: ReadonlyMap<string, T
 const pendingResources = new Map<string, ResourceChange>();
 const pendingTasks = new Map<string, Task>();
 let flushTimer: ReturnType<typeof setTimeout> | undefined;
+let resourcesFlushedAt = Number.NEGATIVE_INFINITY;
 const endListeners = new Set<(task: Task) => void>();
 
 /** Calls `listener` for every task that ends while the page is open. */
@@ -91,12 +94,7 @@ function schedule(): void {
 
 function flush(): void {
   flushTimer = undefined;
-  if (pendingResources.size > 0) {
-    const changes = new Map(pendingResources);
-    pendingResources.clear();
-    if (changesStatus(queryClient.getQueryData<Resource[]>(resourcesKey) ?? [], changes)) refreshStatus();
-    queryClient.setQueryData<Resource[]>(resourcesKey, (rows) => rows && patchResources(rows, changes));
-  }
+  if (pendingResources.size > 0) flushResources();
   if (pendingTasks.size > 0) {
     const changes = new Map(pendingTasks);
     pendingTasks.clear();
@@ -107,6 +105,37 @@ function flush(): void {
     refreshBackupCoverage(changes.values());
     if ([...changes.values()].some((task) => outcome(task) !== 'running')) refreshStatus();
   }
+}
+
+function flushResources(): void {
+  const cached = queryClient.getQueryData<Resource[]>(resourcesKey) ?? [];
+  const isEarly = performance.now() < resourcesFlushedAt + usageFlushMs;
+  if (isEarly && changesOnlyUsage(cached, pendingResources)) return schedule();
+  resourcesFlushedAt = performance.now();
+  const changes = new Map(pendingResources);
+  pendingResources.clear();
+  if (changesStatus(cached, changes)) refreshStatus();
+  queryClient.setQueryData<Resource[]>(resourcesKey, (rows) => rows && patchResources(rows, changes));
+}
+
+const usageFields: ReadonlySet<string> = new Set(
+  'cpu mem memhost disk avail netin netout diskread diskwrite uptime'.split(' '),
+);
+
+export function changesOnlyUsage(
+  rows: readonly Resource[],
+  changes: ReadonlyMap<string, ResourceChange>,
+): boolean {
+  let count = 0;
+  for (const row of rows) {
+    const change = changes.get(row.id);
+    if (!change) continue;
+    const [before, after]: Record<string, unknown>[] = [row, change];
+    // `texts` only mirrors other fields.
+    const isSame = (key: string) => before?.[key] === after?.[key] || usageFields.has(key) || key === 'texts';
+    if (Object.keys(row).every(isSame) && Object.keys(change).every(isSame)) count++;
+  }
+  return count === changes.size;
 }
 
 /** Types of the tasks that create, remove or test backups. */
