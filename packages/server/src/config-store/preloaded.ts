@@ -3,7 +3,7 @@ import type { ConfigStore, Doc } from './store.ts';
 
 /** Above this number of reads, it is faster to load the documents of all guests. */
 const maxSingleReads = 300;
-const guestFolders = ['vmlist/', 'nodes/', 'backup-state/'];
+const guestFolders = ['vmlist/', 'nodes/', 'backup-state/', 'standby-marks/'];
 
 const sources = new WeakMap<ConfigStore, ConfigStore>();
 

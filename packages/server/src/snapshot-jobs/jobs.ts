@@ -43,7 +43,8 @@ export function snapshotGuests(
       if (!doc) return [];
       const { file, problems } = salvageConfigFile(doc.text);
       const { template, lock, tags } = file.properties;
-      if (template === '1' || lock === 'create' || lock === 'clone' || hasStandbyMark(store, vmid)) return [];
+      if (template === '1' || lock === 'create' || lock === 'clone' || hasStandbyMark(guests, vmid))
+        return [];
       return { ...owner, vmid, file, isDamaged: problems.length > 0, tags, pool: poolOf(users, vmid) };
     });
 }
