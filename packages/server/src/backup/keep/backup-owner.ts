@@ -36,18 +36,19 @@ export class BackupOwners {
     const present = vmid === undefined ? undefined : currentIdentity(store, vmid);
     if (vmid === undefined || !present) return false;
     if (isVmBackup(volid) !== (guestOwner(store, vmid)?.type === 'qemu')) return true;
-    const sinceClaimMs = ctime * 1000 - Math.max(notBeforeMs, await this.claimTime(vmid));
+    // In a cluster, this is a request to etcd, which a report on all guests cannot afford for each of them.
+    const sinceClaimMs = async () => ctime * 1000 - Math.max(notBeforeMs, await this.claimTime(vmid));
     // A late date is no proof: a host that shares the storage, or a node before it joined, may have used the VMID at the
     // same time. All backups that the guest has made since it got its uid contain that uid, so these are compared.
     const mustHaveUid = present.uid !== undefined && ctime * 1000 > uidTime(store, vmid) + timeMarginMs;
-    if (!mustHaveUid && sinceClaimMs > timeMarginMs && ctime * 1000 <= Date.now()) return false;
+    if (!mustHaveUid && (await sinceClaimMs()) > timeMarginMs && ctime * 1000 <= Date.now()) return false;
     try {
       const identity = await this.identityOf(backup);
       // A file that is not an archive holds no data of another guest.
       return identity !== undefined && !isSameGuest(identity, present);
     } catch {
       this.signal.throwIfAborted();
-      return sinceClaimMs < 0;
+      return (await sinceClaimMs()) < 0;
     }
   }
 

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
@@ -79,10 +79,12 @@ test.each([
     const state = (await new BackupInventory(services).statesOf([vmid], signal)).get(vmid) ?? {};
     expect(findingsOf(state, undefined).filter((finding) => finding !== 'never-tested')).toEqual(findings);
     const owners = new BackupOwners(services, signal);
+    const readHistory = vi.spyOn(store, 'history');
     const listed = { volid: `local:backup/${backup?.name}`, vmid, ctime };
     expect(await owners.isOfEarlierGuest(listed)).toBe(uid !== 'mine');
     const remote = { node: 'pve2', readIdentity: async () => identityOf({ meta: `uid=${uid}` }) };
     const elsewhere = { ...listed, volid: listed.volid.replace('local', 'other'), remote };
     expect(await owners.isOfOtherGuest(elsewhere)).toBe(uid !== 'mine');
+    expect(readHistory).not.toHaveBeenCalled();
   },
 );
