@@ -46,7 +46,8 @@ import { describeFlag, measureFlag, runAll } from './run/run-all.ts';
 import { scale } from './scale.ts';
 import { startUp, startUpSideBySide } from './start-up.ts';
 import { storage } from './storage.ts';
-import { sweep } from './sweep/sweep.ts';
+import { peersRole } from './sweep/peers.ts';
+import { sweep, sweepCluster } from './sweep/sweep.ts';
 import { containerReplication } from './transfer/container-replication.ts';
 import { importDowntime } from './transfer/import-downtime.ts';
 import { offlineTransfer, transfer } from './transfer/transfer.ts';
@@ -91,6 +92,7 @@ const benches: Readonly<Record<string, Bench>> = {
   failover,
   scale,
   sweep,
+  'sweep-cluster': sweepCluster,
 };
 
 /** The benchmarks that support `--against`. */
@@ -107,6 +109,7 @@ const roles: Readonly<Record<string, () => Role>> = {
   fastify: fastifyRole,
   load: loadRole,
   guests: guestsRole,
+  peers: peersRole,
 };
 
 /** Returns the benchmark `name`. `against` is a commit or empty. */

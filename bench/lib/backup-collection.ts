@@ -21,7 +21,7 @@ import type { TestNode } from '../../test/support/node/node.ts';
 export const backupsPerGuest = 3;
 const guestsPerCommit = 25;
 
-const configOf = (vmid: number) =>
+export const containerConfigOf = (vmid: number): string =>
   `arch: amd64\nhostname: ct${vmid}\nmemory: 64\nmeta: ctime=1700000000,rtime=1700000000000,uid=guest${vmid}\n`;
 
 const backupTimes = () =>
@@ -32,7 +32,7 @@ export async function defineContainers({ dataDir, name }: TestNode, vmids: reado
   try {
     for (let at = 0; at < vmids.length; at += guestsPerCommit) {
       const writes = vmids.slice(at, at + guestsPerCommit).flatMap((vmid) => [
-        { path: `nodes/${name}/lxc/${vmid}.conf`, text: configOf(vmid) },
+        { path: `nodes/${name}/lxc/${vmid}.conf`, text: containerConfigOf(vmid) },
         { path: `vmlist/${vmid}`, text: `lxc ${name}\n` },
       ]);
       await store.commit([], writes, { author: 'bench' });
@@ -45,7 +45,7 @@ export async function defineContainers({ dataDir, name }: TestNode, vmids: reado
 export function writeArchives(folder: string, vmids: readonly number[]): void {
   mkdirSync(folder, { recursive: true });
   for (const vmid of vmids) {
-    const archive = gzipSync(tarOf('./etc/vzdump/pct.conf', configOf(vmid)));
+    const archive = gzipSync(tarOf('./etc/vzdump/pct.conf', containerConfigOf(vmid)));
     for (const time of backupTimes()) {
       const stamp = snapshotTime(time).slice(0, -1).replace(/[-:]/g, '_').replace('T', '-');
       writeFileSync(join(folder, `vzdump-lxc-${vmid}-${stamp}.tar.gz`), archive);
@@ -70,7 +70,7 @@ export async function writeDeduplicated(folder: string, vmids: readonly number[]
   index.add((await addChunk(new ChunkStore(folder), content)).digest, content.length);
   const indexFile = index.encode(0, Buffer.alloc(16));
   for (const vmid of vmids) {
-    const blob = await encodeBlob(Buffer.from(configOf(vmid)));
+    const blob = await encodeBlob(Buffer.from(containerConfigOf(vmid)));
     const files = [
       entryOf('pct.conf.blob', blob.length, sha256(blob).toString('hex'), undefined),
       entryOf('root.tar.didx', index.size, checksumInHeader(indexFile), undefined),

@@ -1,18 +1,24 @@
 /** Fills a new node with guests, users, backups and tasks. Most are written directly, because the API would take an hour. */
 import { copyFileSync, mkdirSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatUpid } from '@ryokan/api/schema/upid.ts';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
-import { update } from '@ryokan/server/config-store/store.ts';
+import { type ConfigStore, update, type Write } from '@ryokan/server/config-store/store.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { NodeDb } from '@ryokan/server/tasks/node-db.ts';
 import type { Values } from '../../test/support/access/secret-markers.ts';
 import { type ApiSession, tokenSession } from '../../test/support/node/api-session.ts';
-import type { TestNode } from '../../test/support/node/node.ts';
-import { defineContainers, writeArchives, writeDeduplicated } from '../lib/backup-collection.ts';
-import { defineGuests, firstVmid } from '../lib/guests.ts';
+import { startNode, type TestNode } from '../../test/support/node/node.ts';
+import { waitFor } from '../../test/support/node/wait.ts';
+import { containerConfigOf, writeArchives, writeDeduplicated } from '../lib/backup-collection.ts';
+import { Helper } from '../lib/children.ts';
+import type { BenchContext } from '../lib/figure.ts';
+import { configOf, firstVmid } from '../lib/guests.ts';
 import { addDatastore } from '../lib/storages.ts';
+import { fillTrash, writeChanges, writeMetrics } from './history.ts';
+import type { PeersRequest } from './peers.ts';
 
 export interface Installation {
   readonly node: TestNode;
@@ -23,7 +29,17 @@ export interface Installation {
   readonly limited: ApiSession;
   /** Values for the required parameters of reads. */
   readonly values: Values;
+  /** The node's /etc/pve, in the mount namespace of its daemon. */
+  readonly configFolder: string;
 }
+
+export interface Size {
+  readonly guests: number;
+  /** All but the first are simulated. */
+  readonly nodes: number;
+}
+
+export const clusterSize: Size = { guests: 3000, nodes: 15 };
 
 export const firstContainer = 5000;
 /** A VM with a disk, which the limited user can see. */
@@ -36,27 +52,92 @@ const taskTypes =
 const range = (first: number, count: number) => Array.from({ length: count }, (_, index) => first + index);
 const userOf = (index: number) => `user${index}@pve`;
 
-/** For each guest, the node gets half a user, 3 backups and 20 tasks. `folder` holds the backup storages. */
-export async function install(node: TestNode, folder: string, guests: number): Promise<Installation> {
-  const [vms, containers] = [range(firstVmid, guests / 2), range(firstContainer, guests / 2)];
-  await node.addStorage({ storage: 'tar', type: 'dir', path: join(folder, 'tar'), content: 'backup' });
-  const datastore = await addDatastore(node, folder, 'dedup');
-  await node.down();
-  await defineGuests(node.dataDir, node.name, vms.length);
-  await writeDisks(node, folder, vms);
-  await defineContainers(node, containers);
-  writeArchives(join(folder, 'tar/dump'), containers);
-  await writeDeduplicated(join(datastore, 'dump'), containers);
-  const vmids = vms.flatMap((vmid, index) => [vmid, firstContainer + index]);
-  await defineUsers(node, guests / 2, vmids);
-  recordTasks(node, guests * 20, guests / 2, vmids);
-  await node.up();
+/** For each guest, the installation has half a user, 3 backups, 20 tasks, 10 config changes and half a trash entry. */
+export async function withInstallation<T>(
+  size: Size,
+  note: BenchContext['note'],
+  work: (installation: Installation) => Promise<T>,
+): Promise<T> {
+  const folder = await mkdtemp('/var/tmp/ryokan-bench-');
+  const configFolder = join(folder, 'pve');
+  // In its own network namespace, a new read cannot reach other machines.
+  const node = await startNode({ name: 'bench', natBridge: true, args: ['--config-folder', configFolder] });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => rm(folder, { recursive: true }));
+  cleanup.defer(() => node.stop());
+  note(`building an installation with ${size.guests} guests`);
+  const peers = range(1, size.nodes - 1).map((index) => `peer${index}`);
+  await fill(node, folder, size.guests, peers);
   const [root, limited] = [await sessionOf(node, 'root@pam'), await sessionOf(node, userOf(0))];
-  return { node, root, admin: await node.admin(), limited, values: await createSamples(node, root) };
+  for (const session of [root, limited]) cleanup.defer(() => session.close());
+  const values = await createSamples(node, root);
+  if (peers.length > 0) {
+    note('creating the cluster');
+    await node.cli('pvecm', 'create', 'bench');
+    const helper = cleanup.adopt(new Helper('peers', node.prefix), (started) => started.stop());
+    const { dataDir, name } = node;
+    await helper.ask({ dataDir, node: name, peers, headers: root.headers } satisfies PeersRequest);
+    const isOnline = async () =>
+      (await root.get<{ status: string }[]>('/nodes')).filter(({ status }) => status === 'online').length ===
+      size.nodes;
+    await waitFor(isOnline, { timeout: 60, what: 'the simulated nodes' });
+  }
+  return await work({ node, root, admin: await node.admin(), limited, values, configFolder });
 }
 
-/** Gives each VM the disk that its config names. */
-async function writeDisks({ dataDir }: TestNode, folder: string, vmids: readonly number[]): Promise<void> {
+async function fill(node: TestNode, folder: string, guests: number, peers: readonly string[]): Promise<void> {
+  const [vms, containers] = [range(firstVmid, guests / 2), range(firstContainer, guests / 2)];
+  const vmids = vms.flatMap((vmid, index) => [vmid, firstContainer + index]);
+  const nodes = [node.name, ...peers];
+  const nodeOf = (vmid: number) => nodes[Math.floor(vmids.indexOf(vmid) / 2) % nodes.length] ?? '';
+  const own = vmids.filter((vmid) => nodeOf(vmid) === node.name);
+  await node.addStorage({ storage: 'tar', type: 'dir', path: join(folder, 'tar'), content: 'backup' });
+  const datastore = await addDatastore(node, folder, 'dedup');
+  await node.cli('pvesh', 'set', '/storage/dedup', '--shared', '1');
+  await node.down();
+  const disk = await writeDisks(
+    node,
+    folder,
+    vms.filter((vmid) => own.includes(vmid)),
+  );
+  writeArchives(
+    join(folder, 'tar/dump'),
+    containers.filter((vmid) => own.includes(vmid)),
+  );
+  await writeDeduplicated(join(datastore, 'dump'), containers);
+  recordTasks(node, own.length * 20, guests / 2, own);
+  writeMetrics(node, own);
+  const store = openSqliteStore(dataPaths(node.dataDir).configDb);
+  try {
+    await store.commit(
+      [],
+      vmids.flatMap((vmid) => guestWrites(vmid, nodeOf(vmid))),
+      { author: 'bench' },
+    );
+    await defineUsers(store, guests / 2, vmids);
+    await fillTrash(store, node, range(0, own.length / 2).map(userOf), disk);
+  } finally {
+    await store.close();
+  }
+  writeChanges(node, guests / 2);
+  await node.up();
+}
+
+/** Each container has a service check, and every tenth is a stack. */
+function guestWrites(vmid: number, node: string): Write[] {
+  const extras = `check: http:80/\n${vmid % 10 === 0 ? 'stack: 1\n' : ''}`;
+  const [type, folder, text] =
+    vmid < firstContainer
+      ? ['qemu', 'qemu-server', configOf(vmid)]
+      : ['lxc', 'lxc', containerConfigOf(vmid) + extras];
+  return [
+    { path: `nodes/${node}/${folder}/${vmid}.conf`, text },
+    { path: `vmlist/${vmid}`, text: `${type} ${node}\n` },
+  ];
+}
+
+/** Gives each VM the disk that its config names. Returns the path of their model. */
+async function writeDisks({ dataDir }: TestNode, folder: string, vmids: readonly number[]): Promise<string> {
   const empty = join(folder, 'empty.qcow2');
   await run('qemu-img', ['create', '-f', 'qcow2', '-o', 'cluster_size=4096', empty, '1G']);
   for (const vmid of vmids) {
@@ -64,9 +145,10 @@ async function writeDisks({ dataDir }: TestNode, folder: string, vmids: readonly
     mkdirSync(images, { recursive: true });
     copyFileSync(empty, join(images, `vm-${vmid}-disk-0.qcow2`));
   }
+  return empty;
 }
 
-async function defineUsers({ dataDir }: TestNode, count: number, vmids: readonly number[]): Promise<void> {
+async function defineUsers(store: ConfigStore, count: number, vmids: readonly number[]): Promise<void> {
   const groups = range(0, Math.ceil(count / usersPerGroup));
   const pools = range(0, Math.ceil(vmids.length / guestsPerPool));
   const lines = [
@@ -82,12 +164,7 @@ async function defineUsers({ dataDir }: TestNode, count: number, vmids: readonly
     ),
     ...groups.map((group) => `acl:1:/storage:@group${group}:PVEDatastoreUser:`),
   ];
-  const store = openSqliteStore(dataPaths(dataDir).configDb);
-  try {
-    await update(store, 'user.cfg', (text = '') => `${text}${lines.join('\n')}\n`);
-  } finally {
-    await store.close();
-  }
+  await update(store, 'user.cfg', (text = '') => `${text}${lines.join('\n')}\n`);
 }
 
 function recordTasks(

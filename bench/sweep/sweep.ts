@@ -2,22 +2,23 @@
  * Calls every read of the method registry, as root and as a limited user, and the everyday changes, on a node with 100
  * guests and on one with 1,000. The targets apply to the CPU time of the daemon and of the programs that a read runs,
  * which other load on the machine distorts less than the elapsed time. RYOKAN_BENCH_ROWS is a regular expression that
- * selects rows by name. The baseline of a row is the node with 100 guests.
+ * selects rows by name. The baseline of a row is the node with 100 guests. `sweep-cluster` does the same on one node of a
+ * cluster of 15, with 300 and with 3,000 guests.
  */
 import { readdirSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
 import { ticksPerSecond } from '@ryokan/server/host/process/procfs.ts';
 import { readsOf } from '../../test/support/access/secret-markers.ts';
-import { startNode } from '../../test/support/node/node.ts';
+import { sleep } from '../../test/support/node/wait.ts';
 import { roundCount } from '../lib/data-path.ts';
-import { asRatio, type BenchContext, type Measured, spread } from '../lib/figure.ts';
+import { asRatio, type Bench, type BenchContext, type Measured, spread } from '../lib/figure.ts';
 import { procFile } from '../lib/processes.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 import { type Change, everydayChanges } from './changes.ts';
-import { type Installation, install } from './installation.ts';
+import { clusterSize, type Installation, type Size, withInstallation } from './installation.ts';
 
-const [usualGuests, largeGuests] = [100, 1000];
+const guestsPerScreen = 50;
 const maxReadMs = 200;
 const maxGrowth = { read: Number.POSITIVE_INFINITY, list: 12, change: 2 };
 /** Garbage collection and the daemon's periodic work add this much to some calls, so no ratio applies below it. */
@@ -38,9 +39,12 @@ interface Row {
 
 const isSelected = (name: string): boolean => new RegExp(process.env.RYOKAN_BENCH_ROWS ?? '').test(name);
 
-export async function sweep({ note }: BenchContext): Promise<Measured[]> {
-  const usual = await measureSize(usualGuests, note);
-  const large = await measureSize(largeGuests, note);
+export const sweep: Bench = (context) => compare({ guests: 1000, nodes: 1 }, context);
+export const sweepCluster: Bench = (context) => compare(clusterSize, context);
+
+async function compare(size: Size, { note }: BenchContext): Promise<Measured[]> {
+  const usual = await measureSize({ ...size, guests: size.guests / 10 }, note);
+  const large = await measureSize(size, note);
   const figures = [...large].map(([name, row]) => figureOf(name, row, usual.get(name) ?? row));
   note(`${figures.filter(({ target }) => target?.met).length} of ${figures.length} rows meet their limits`);
   return figures.sort((a, b) => b.ours.median - a.ours.median);
@@ -69,25 +73,33 @@ function figureOf(name: string, large: Row, usual: Row): Measured {
   };
 }
 
-async function measureSize(guests: number, note: BenchContext['note']): Promise<Map<string, Row>> {
-  // In its own network namespace, a new read cannot reach other machines.
-  const node = await startNode({ name: 'bench', natBridge: true });
-  const folder = await mkdtemp('/var/tmp/ryokan-bench-');
-  let installation: Installation | undefined;
-  try {
-    note(`building an installation with ${guests} guests`);
-    installation = await install(node, folder, guests);
-    const daemon = await node.daemonPid();
+function measureSize(size: Size, note: BenchContext['note']): Promise<Map<string, Row>> {
+  return withInstallation(size, note, async (installation) => {
+    const daemon = await installation.node.daemonPid();
     note('reads');
     const reads = await measureReads(installation, daemon, note);
     note('changes');
-    return new Map([...reads, ...(await measureChanges(installation, daemon, note))]);
-  } finally {
-    installation?.root.close();
-    installation?.limited.close();
-    await node.stop();
-    await rm(folder, { recursive: true });
+    const changes = await measureChanges(installation, daemon, note);
+    return new Map([...reads, ...changes, ...(await measureOthers(installation, daemon))]);
+  });
+}
+
+async function measureOthers({ root, configFolder }: Installation, daemon: number) {
+  const guests = await root.get<{ vmid: number }[]>('/cluster/resources', { type: 'vm' });
+  const vmids = guests.slice(0, guestsPerScreen).map(({ vmid }) => vmid);
+  const others = {
+    'a second without requests': () => sleep(1000),
+    'the sparklines of a screen of guests': () => root.get('/cluster/trends', { vmids: vmids.join() }),
+    // Another process serves the folder, so only the elapsed time of this row is of interest.
+    'ls -lR /etc/pve': () => run('ls', ['-lR', `/proc/${daemon}/root${configFolder}`]),
+  };
+  const rows = new Map<string, Row>();
+  for (const [name, work] of Object.entries(others).filter(([title]) => isSelected(title))) {
+    const samples: Sample[] = [];
+    while (samples.length <= roundCount()) samples.push(await sampleOf(daemon, work));
+    rows.set(name, { kind: 'read', samples });
   }
+  return rows;
 }
 
 async function measureReads(
@@ -109,7 +121,8 @@ async function measureReads(
         const samples: Sample[] = [];
         let status = 0;
         const call = async () => {
-          ({ status } = await session.request('GET', path, query));
+          // A request that has timed out counts as a slow one, so that it does not cost the other rows.
+          ({ status } = await session.request('GET', path, query).catch(() => ({ status: 200 })));
         };
         do samples.push(await sampleOf(daemon, call));
         while (status === 200 && samples.length <= ((samples.at(-1)?.ms ?? 0) > slowMs ? 1 : roundCount()));
@@ -132,10 +145,10 @@ async function measureChanges({ node, root }: Installation, daemon: number, note
     if (typeof result === 'string' && result.startsWith('UPID:')) await ends.waitFor(result);
   };
   for (let round = 0; round <= roundCount(); round++)
-    for (const request of everydayChanges(node.path, round)) {
-      const name = `change: ${request[0]}`;
+    for (const request of everydayChanges(node.path, round).flatMap(withDryRun)) {
+      const [name] = request;
       if (!isSelected(name)) continue;
-      const row = rows.get(name) ?? { kind: 'change', samples: [] };
+      const row = rows.get(name) ?? { kind: name.startsWith('change') ? 'change' : 'read', samples: [] };
       rows.set(name, row);
       // A worker that exits would add the CPU time of its whole life to an unrelated change.
       const sample = await sampleOf(daemon, () => change(request), false).catch((error: unknown) => {
@@ -147,6 +160,11 @@ async function measureChanges({ node, root }: Installation, daemon: number, note
   ends.close();
   return rows;
 }
+
+const withDryRun = ([name, verb, path, params]: Change): Change[] => [
+  [`dry run: ${name}`, verb, path, { ...params, 'dry-run': 1 }],
+  [`change: ${name}`, verb, path, params],
+];
 
 async function sampleOf(daemon: number, work: () => Promise<unknown>, withChildren = true): Promise<Sample> {
   const [cpuBefore, startedAt] = [cpuMsOf(daemon, withChildren), performance.now()];
