@@ -11,6 +11,7 @@ import {
   type SetAsideRecord,
   SetAsideRecords,
 } from '../storage/deletion/set-aside-records.ts';
+import { indexVolumeUsers } from '../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { addUnused } from './core/copy/volume-switch.ts';
 import { guestLock } from './core/guest-lock.ts';
@@ -33,9 +34,13 @@ export async function listKeptVolumes(
   if (volumes.length === 0) return [];
   const isOrphan = createOrphanFilter(services, storage);
   const reason = msg`[storage.orphanReason] no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;
+  // One index for all volumes, because a full trash has hundreds.
+  const usersOf = indexVolumeUsers(services, storage);
+  const shared = isShared(services.storage.config(storage));
+  const isUsed = (volid: string) => usersOf(volid).some(({ isSameVolume }) => shared || isSameVolume);
   return volumes.flatMap((volume) => {
     const { setAside } = volume;
-    if (setAside) return isInUse(services, volume.volid) ? [] : [{ ...volume, setAside }];
+    if (setAside) return isUsed(volume.volid) ? [] : [{ ...volume, setAside }];
     return isOrphan(volume) ? [{ ...volume, setAside: { reason } }] : [];
   });
 }
