@@ -2,6 +2,7 @@
  * Target side of a VM migration: creates the volumes, starts a QEMU that waits for the incoming state, and
  * takes ownership of the guest.
  */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
@@ -12,6 +13,7 @@ import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
+import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
 import { memoryInfo } from '../../host/process/procfs.ts';
 import { removeIfUnreferenced } from '../../replication/target/promote.ts';
 import {
@@ -136,10 +138,12 @@ async function receiveRunning({
     store: storeWithIncomingGuest(store, 'qemu', settings.node, origin, file),
   };
   const hardware = { ...savedHardware({ ...running.hardware }), incoming: true, sparseDisks };
+  // QEMU allocates a buffer for each write that it receives, and would have to fault in its pages every time.
+  const env = hasDisks ? reuseFreedMemoryEnv : undefined;
   await startVm(
     incomingServices,
     lock,
-    { skiplock: true, incoming: { hardware, prepare, receive, finish } },
+    { skiplock: true, incoming: { hardware, env, prepare, receive, finish } },
     task,
   ).finally(() => protection.close());
 }

@@ -62,7 +62,7 @@ export function launchVmProcess(
 ): Promise<ConfinedProcess> {
   folder.create(account);
   const ordered = rootEntries(services, folder, shareRunFiles(folder, entries));
-  const env = { ...minimalEnv, TMPDIR: services.paths.qemuRun };
+  const env = { ...minimalEnv, ...options.env, TMPDIR: services.paths.qemuRun };
   return launchConfined({ account, group: vmGroupId(vmid), entries: ordered }, command, { ...options, env });
 }
 

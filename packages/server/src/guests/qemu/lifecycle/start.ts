@@ -75,6 +75,8 @@ export interface VmStartOptions extends StartOptions {
 export interface IncomingVmHooks {
   /** The hardware that the VM has on the source node. */
   readonly hardware: Partial<QemuHost>;
+  /** Additional environment variables for QEMU. */
+  readonly env?: NodeJS.ProcessEnv | undefined;
   /** Runs concurrently with QEMU's startup. */
   prepare?(): Promise<void>;
   /**
@@ -141,7 +143,8 @@ export async function startVm(
     const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, incoming !== undefined);
     const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
     const locksMemory = host.locksMemory === true;
-    const qemu = await launchQemu(services, vmid, args, { user, guard, key, locksMemory, entries }, context);
+    const launch = { user, guard, key, locksMemory, entries, env: incoming?.env ?? {} };
+    const qemu = await launchQemu(services, vmid, args, launch, context);
     if (!incoming) await scheduleStopHook(services, vmRuntime, vmid);
     if (qemu.process) joinCgroup(services, vmid, qemu.process, cgroup, context);
     const timeout = options.timeout ?? deadline(startTimeoutMs(config), 'cpu').ms();
@@ -273,13 +276,14 @@ interface QemuLaunch {
   readonly key: number | undefined;
   readonly locksMemory: boolean;
   readonly entries: readonly RootEntry[];
+  readonly env: NodeJS.ProcessEnv;
 }
 
 async function launchQemu(
   services: GuestServices,
   vmid: number,
   args: readonly string[],
-  { user, guard, key, locksMemory, entries }: QemuLaunch,
+  { user, guard, key, locksMemory, entries, env }: QemuLaunch,
   context: ChangeContext,
 ): Promise<ConfinedProcess> {
   const { log, pid: pidFile } = qemuRunPaths(services.paths, vmid);
@@ -288,6 +292,7 @@ async function launchQemu(
       account: user,
       folder: qemuFolder(services.paths, vmid),
       entries,
+      env,
       log,
       pidFile,
       onSpawn: (process) => context.undo('process.kill', { ...process }),
