@@ -62,6 +62,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     labs('sdn'),
     [...server('network/sdn/compiler/ network/sdn/routing/ network/sdn/runtime/'), ...support('lab/sdn/')],
   ],
+  [labs('ceph-vms'), server('storage/tools/guest-disk-rules.ts guests/qemu/confinement/keyless-source.ts')],
   [labs('late-writes'), ['packages/guard/']],
   [labs('ceph-failover nfs-failover san-failover'), support('lab/fencing/')],
   [labs('ceph-failover san-failover'), server('guests/core/storage-fencing.ts guests/due-fences.ts')],
@@ -70,7 +71,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     server('guests/core/ha-start.ts storage/core/activation/fence-gate.ts'),
   ],
   [
-    labs('ceph-failover'),
+    labs('ceph-failover ceph-vms'),
     server('storage/drivers/rbd-clients.ts storage/drivers/rbd-mappings.ts storage/tools/rbd-sysfs.ts'),
   ],
   [

@@ -1,5 +1,5 @@
 /**
- * Fails over a VM (librbd) and a container (krbd) on Ceph, and lets them ride out a switch outage, in a cluster with the
+ * Fails over a VM and a container on Ceph, and lets them ride out a switch outage, in a cluster with the
  * methods and times that users get. The tests build on each other.
  *
  * @module-tag safety
@@ -15,6 +15,7 @@ import {
 } from '../support/lab/fencing/kernel-cluster.ts';
 import { RecordedGuest, readFrom } from '../support/lab/fencing/recorded-guest.ts';
 import { sleep, waitFor } from '../support/node/wait.ts';
+import { cephBootScript, storeCephResponses } from '../support/storage/ceph-boot-script.ts';
 import { CephCluster } from '../support/storage/ceph-cluster.ts';
 
 const cluster = new KernelCluster();
@@ -28,17 +29,6 @@ const containerImage = 'vm-101-disk-0';
 /** The node that runs the HA container, and the other one with krbd. */
 let [owner, spare] = [pve2, pve3];
 let ceph: CephCluster | undefined;
-
-/** The nodes query the usage of each storage every few seconds. Starting Python for that would fill their only CPU. */
-const bootScript = `
-modprobe -a rbd cbc
-cat > /usr/sbin/ceph << 'END'
-#!/bin/sh
-case "$*" in *' df detail '*) ;; *) exec /usr/bin/ceph "$@" ;; esac
-[ -s /run/usage ] || { /usr/bin/ceph "$@" > /run/usage.$$ && mv /run/usage.$$ /run/usage; } || exit
-exec cat /run/usage
-END
-chmod +x /usr/sbin/ceph`;
 
 const rbd = async (...args: string[]) => (await ceph?.rbd('--pool', 'guests', ...args)) ?? '';
 const setRouteToCeph = (node: KernelNode, state: 'up' | 'down') =>
@@ -66,16 +56,17 @@ beforeAll(async () => {
   await Promise.all([
     CephCluster.start('guests', { standardPorts: true, network }).then((started) => {
       ceph = started;
+      return storeCephResponses(started, cluster.shared);
     }),
-    cluster.startNodes(bootScript),
+    cluster.startNodes(cephBootScript(cluster.shared)),
   ]);
   const keyring = join(cluster.folder, 'keyring');
   await writeFile(keyring, ceph?.keyring ?? '');
   const access = `--pool guests --monhost ${switchAddress} --keyring ${keyring}`;
-  // pve1 has no krbd. It takes the VM over at native speed, which makes that failover time realistic.
-  await cluster.cli(`pvesm add rbd librbd ${access} --content images --nodes pve1,pve2`);
+  // pve1 has no kernel client. It takes the VM over with librbd at native speed, which makes that failover time realistic.
+  await cluster.cli(`pvesm add rbd vms ${access} --content images --nodes pve1,pve2`);
   await cluster.cli(`pvesm add rbd krbd ${access} --content rootdir --nodes pve2,pve3 --krbd 1`);
-  await Promise.all([vm.create('pve1', 'librbd'), container.create('pve2', 'krbd')]);
+  await Promise.all([vm.create('pve1', 'vms'), container.create('pve2', 'krbd')]);
   await bystander.create('pve2', 'krbd');
   await cluster.cli('qm migrate 100 pve2');
   await cluster.cli('pvesh create /nodes/pve2/lxc/102/status/start');
@@ -96,17 +87,26 @@ test('starts the HA guests of a cut-off node elsewhere, and rejects only their q
   await pve2.setCable('down');
   [owner, spare] = [spare, owner];
   await Promise.all([vm, container].map((guest) => guest.waitForBoot(2, since)));
-  for (const device of ['rbd0', 'rbd1']) expect(await pve2.queuedWrites(device)).toBeGreaterThan(0);
-  // The killed container cannot exit until Ceph has rejected its write. The watchdog must not reset the node meanwhile.
+  for (const device of ['rbd0', 'rbd1', 'rbd2']) expect(await pve2.queuedWrites(device)).toBeGreaterThan(0);
+  // The killed guests cannot exit until Ceph has rejected their writes. The watchdog must not reset the node meanwhile.
   await setRouteToCeph(pve2, 'down');
   await pve2.setCable('up');
-  await waitForExit(vm, pve2);
-  await sleep(15_000);
+  await sleep(25_000);
   expect(await container.hasProcessOn(pve2)).toBe(true);
   await setRouteToCeph(pve2, 'up');
-  await waitForExit(container, pve2);
+  for (const guest of [vm, container]) await waitForExit(guest, pve2);
   await expectAllRecords();
   expect([pve2.boots, await bystander.bootCount()]).toEqual([boots, 1]);
+});
+
+test('maps the disk of the VM again on the node that was fenced', async () => {
+  await cluster.cli(`ha-manager migrate ${vm.sid} pve2`);
+  const hasArrived = async () =>
+    /^status: running/.test(await pve2.cli('qm status 100').catch(() => '')) &&
+    !(await pve2.cli('qm config 100')).includes('lock:');
+  await waitFor(hasArrived, { timeout: 180, every: 3000, what: 'the migration' });
+  await expectAllRecords();
+  expect(await pve2.sh('cat /sys/bus/rbd/devices/*/name')).toContain('vm-100-disk-0');
 });
 
 test('rejects the queued write of a container that has neither a watch nor a lock', async () => {
@@ -140,7 +140,7 @@ test('rejects the queued write of a container that has neither a watch nor a loc
 
 // This follows the failovers, because HA waits for two minutes after an outage of the whole cluster.
 test('continues the guests after a switch outage that outlasts their watches', async () => {
-  await cluster.waitForProtection('pve1', [vm.vmid]);
+  await cluster.waitForProtection('pve2', [vm.vmid]);
   await cluster.waitForProtection(owner.name, [container.vmid]);
   const bootCounts = () => Promise.all(guests.map((guest) => guest.bootCount()));
   const before = await bootCounts();

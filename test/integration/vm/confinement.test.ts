@@ -379,7 +379,15 @@ test("gives a Ceph storage's key only to the VMs that use it, whose disks then w
   const cluster = await CephCluster.start('disks', { sizeMib: 512, network });
   onTestFinished(() => cluster.stop());
   const { monitor: monhost, keyring } = cluster;
-  await node.addStorage({ storage: 'ceph', type: 'rbd', pool: 'disks', monhost, keyring, content: 'images' });
+  await node.addStorage({
+    storage: 'ceph',
+    type: 'rbd',
+    pool: 'disks',
+    monhost,
+    keyring,
+    content: 'images',
+    krbd: 0,
+  });
   const key = inData('run/storage/ceph/keyring');
   await qm('create', 109, '--memory', 32, '--scsihw', 'virtio-scsi-pci', '--scsi0', 'ceph:0.015625');
   await qm('start', 109);

@@ -317,8 +317,8 @@ export const storageServerOptions = {
   ),
   krbd: Optional(
     Type.Boolean({
-      default: false,
-      description: 'Map images with the kernel client; required for containers.',
+      description:
+        'Use the kernel client for everything, which containers require. Default: only for the disks of running VMs. 0 gives QEMU the key of the storage instead.',
     }),
   ),
   'fs-name': name('The Ceph file system. Default: the first one of the cluster (CephFS).'),

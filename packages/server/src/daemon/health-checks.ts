@@ -9,6 +9,7 @@ import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
 import { configFilesCheck } from '../config-files/health.ts';
 import { refusedEditsCheck } from '../config-files/refused-edits.ts';
 import { guestConfigCheck, pendingReviewsCheck } from '../guests/health.ts';
+import { cephKeysCheck } from '../guests/qemu/confinement/keyless-source.ts';
 import { haProtectionCheck } from '../ha/health.ts';
 import type { HighAvailability } from '../ha/service.ts';
 import { diskSpaceCheck, unexpectedErrorsCheck } from '../host/health.ts';
@@ -63,6 +64,7 @@ export function healthChecksOf(
     configFilesCheck(store, settings.node),
     refusedEditsCheck(paths.run),
     pendingReviewsCheck(services),
+    cephKeysCheck(services),
     diskSpaceCheck(() => space.current, paths.root),
     storageUsageCheck(
       storage,

@@ -111,7 +111,7 @@ export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise
       size: copies,
       min_size: copies - 1,
       add_storages: true,
-      // Containers need krbd, which would move the disks of the VMs to the kernel client too.
+      // Containers need krbd, with which backups and copies of VM disks would no longer skip holes.
       content: 'images',
       ...scaling,
       crush_rule: isSingleNode(nodes) ? singleNodeRule : hostRule,

@@ -1,7 +1,9 @@
 /** The subset of `Services` that the guest layer depends on. */
+
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { Logger } from '../../host/log.ts';
+import type { NodeSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageManager } from '../../storage/core/manager.ts';
 import type { SetAsideRecord } from '../../storage/deletion/set-aside-records.ts';
@@ -9,7 +11,7 @@ import type { Locks } from '../../tasks/locks.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
 export interface GuestServices {
-  readonly settings: { readonly node: string; readonly port: number; readonly controlGroup: string };
+  readonly settings: Pick<NodeSettings, 'node' | 'port' | 'controlGroup' | 'watchdog'>;
   readonly paths: DataPaths;
   readonly store: ConfigStore;
   readonly storage: StorageManager;

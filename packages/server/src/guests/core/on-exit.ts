@@ -6,6 +6,7 @@ import { guardGuest } from '../../network/firewall/guard.ts';
 import type { GuestRuntime } from './driver.ts';
 import { guestLock } from './guest-lock.ts';
 import type { GuestServices } from './guest-services.ts';
+import { guestOwner, guestPath, guestProperties } from './guest-store.ts';
 import { type HookLog, postStop } from './hookscript.ts';
 
 /**
@@ -24,7 +25,18 @@ export async function handleGuestExit(
   await guardGuest(services, vmid, []).catch((error: unknown) => log.warn(messageOf(error)));
   await postStop(services, runtime, vmid, log);
   // This comes last, because the hook script may still access the volumes.
-  await services.storage.releaseVolumes(vmid);
+  for (const owner of volumeOwners(services, vmid)) await services.storage.releaseVolumes(owner);
+}
+
+/** Volumes are released by owner, and a guest may have disks of others. It may already belong to another node. */
+function volumeOwners({ store }: GuestServices, vmid: number): Set<number> {
+  const claim = guestOwner(store, vmid);
+  const hasConfig = claim && store.get(guestPath(claim.type, claim.node, vmid));
+  const values = hasConfig ? Object.values(guestProperties(store, claim.type, claim.node, vmid)) : [];
+  const owners = values.flatMap(
+    (value) => /^[\w.-]+:(?:[\w.-]+\/)?(?:vm|base)-(\d+)-/.exec(value)?.[1] ?? [],
+  );
+  return new Set([vmid, ...owners.map(Number)]);
 }
 
 /**

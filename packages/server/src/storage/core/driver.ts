@@ -4,6 +4,7 @@
  */
 
 import type { FileContent, FileFormat, ImageFormat } from '@ryokan/api/schema/volume-id.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ByteSink, SentState, StreamFormat } from '../copy/streams/format.ts';
@@ -335,6 +336,13 @@ export interface ImageUsage {
   readonly lastWrite?: number | undefined;
 }
 
+/**
+ * - `required`: the caller can only use a device.
+ * - `preferred`: the caller uses `blockSource` if the storage's options or the kernel rule out a device.
+ * - `planned`: like `preferred`, but only names the device and does not create it.
+ */
+export type DeviceNeed = 'required' | 'preferred' | 'planned';
+
 export interface StorageDriver {
   readonly capabilities: StorageCapabilities;
   /** Datastore for deduplicated backups. Absent if the storage does not support them. */
@@ -373,9 +381,9 @@ export interface StorageDriver {
   prepare?(name: string): Promise<void>;
   /**
    * Provides an image as a local block device until `release`, even if QEMU accesses it over the network. Absent
-   * if the backend offers nothing but `blockSource`.
+   * if the backend offers nothing but `blockSource`. Returns undefined if the caller must use that instead.
    */
-  mapDevice?(name: string): Promise<QemuBlockSource>;
+  mapDevice?(name: string, need: DeviceNeed): Promise<QemuBlockSource | undefined>;
   /**
    * Undoes `prepare` for the images of a guest that are not open on this node. Called when the guest has
    * stopped or left the node, and after a task that has called `DriverHost.claimVolumes`. The storage may not
@@ -492,6 +500,8 @@ export interface DriverHost {
    * `release` calls this before it prepares an image.
    */
   claimVolumes?(vmid: number): Promise<void>;
+  /** Writes a line to the log of the running task. */
+  logToTask?(line: AnyText): void;
   /** Returns whether this node uses persistent reservations on a LUN. */
   isRegisteredWith?(wwid: string): boolean;
   /** Directory for the driver's runtime files. It may not exist yet. */

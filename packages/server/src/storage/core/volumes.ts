@@ -77,7 +77,7 @@ class CheckedDriver implements StorageDriver {
   readonly streams?: BackendStreams;
   readonly snapshotStreams?: SnapshotStreams;
   readonly prepare?: (name: string) => Promise<void>;
-  readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
+  readonly mapDevice?: NonNullable<StorageDriver['mapDevice']>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;

@@ -50,7 +50,7 @@ export function createFlatDriver(config: StorageConfig, backend: FlatBackend): S
 class FlatDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly prepare?: (name: string) => Promise<void>;
-  readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
+  readonly mapDevice?: NonNullable<StorageDriver['mapDevice']>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string, confirm?: () => Promise<void>) => Promise<void>;
   readonly usage?: (name: string) => Promise<ImageUsage>;
@@ -76,7 +76,7 @@ class FlatDriver implements StorageDriver {
     };
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
     const mapDevice = backend.mapDevice?.bind(backend);
-    if (mapDevice) this.mapDevice = async (name) => mapDevice(this.parse(name).file);
+    if (mapDevice) this.mapDevice = async (name, need) => mapDevice(this.parse(name).file, need);
     const usage = backend.usage?.bind(backend);
     if (usage) this.usage = async (name) => usage(this.parse(name).file);
     if (backend.release) this.release = async (vmid) => backend.release?.(vmid);

@@ -2,6 +2,7 @@
 import type { ByteSink, SentState, StreamFormat } from '../copy/streams/format.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
 import type {
+  DeviceNeed,
   ImageUsage,
   LayeredSnapshots,
   Leftover,
@@ -60,7 +61,7 @@ export interface FlatBackend {
   leftovers?(): Promise<Leftover[]>;
   prepare?(file: string): Promise<void>;
   /** See `StorageDriver.mapDevice`. */
-  mapDevice?(file: string): Promise<QemuBlockSource>;
+  mapDevice?(file: string, need: DeviceNeed): Promise<QemuBlockSource | undefined>;
   /** See `StorageDriver.zeroesNewBlocks`. */
   zeroesNewBlocks?(): Promise<boolean>;
   /** See `StorageDriver.release`. */

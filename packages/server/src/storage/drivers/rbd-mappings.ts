@@ -4,13 +4,16 @@
  * and linked under the same paths as in Proxmox VE.
  */
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { readlink, rename, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { makePublicFolders } from '../../host/files.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
 import { deadline } from '../../util/deadline.ts';
 import { waitUntil } from '../../util/wait-until.ts';
+import { installGuestDiskRules, isUdevRunning } from '../tools/guest-disk-rules.ts';
 import { type Mapping, type MappingTarget, readMappings } from '../tools/rbd-sysfs.ts';
 import { grantDeviceToGuestUser } from './device.ts';
 import type { ImageClients } from './rbd-clients.ts';
@@ -27,6 +30,23 @@ export interface MappedPool {
 /** After an outage, the kernel pauses for up to 15 s before it reconnects (MAX_DELAY_INTERVAL in libceph). */
 const reconnectTimeout = deadline(30_000, 'load');
 
+const commonOptions = [
+  // A fence blocklists a whole client, so each image needs its own.
+  'noshare',
+  // Windows lets several reads share a dummy page, which would fail the checksums of Ceph's messages.
+  'rxbounce',
+];
+
+export class MappingRefusedError extends RyokanError {
+  constructor(name: string, cause: ExecError) {
+    super(
+      'failed',
+      msg`[storage.notMapped] the kernel cannot map the Ceph image '${name}'. Check 'dmesg'. The cause: ${textOf(cause)}`,
+      { cause },
+    );
+  }
+}
+
 const isRecordable = ({ hasOwnClient, snapshotId }: Mapping): boolean =>
   hasOwnClient && snapshotId === undefined;
 
@@ -39,6 +59,16 @@ export class KernelMappings {
     private readonly root = '/',
   ) {}
 
+  /** Returns false if the kernel has no client, or if `rbd map` would wait in vain for the events of udev. */
+  async isAvailable(): Promise<boolean> {
+    const networkOf = (pid: string) => readlink(`/proc/${pid}/ns/net`).catch(() => undefined);
+    const [own, first] = [await networkOf('self'), await networkOf('1')];
+    if (!isUdevRunning(this.root) || own !== (first ?? own)) return false;
+    const isLoaded = () => existsSync(join(this.root, 'sys/bus/rbd'));
+    if (!isLoaded()) await run('modprobe', ['rbd']).catch(() => {});
+    return isLoaded();
+  }
+
   /** Must be called before `path`. */
   async identifyCluster(): Promise<void> {
     this.clusterId ??= await this.ceph.clusterId();
@@ -49,8 +79,11 @@ export class KernelMappings {
     return join(this.root, 'dev/rbd-pve', this.clusterId, this.specOf(name));
   }
 
-  /** Maps the target unless it is mapped, and points its link to the device. A fence finds every linked mapping. */
-  async map(target: MappingTarget): Promise<void> {
+  /**
+   * Maps the target unless it is mapped, and points its link to the device. A fence finds every linked mapping.
+   * Rejects with MappingRefusedError if the kernel cannot use the image or the cluster.
+   */
+  async map(target: MappingTarget, options: readonly string[] = []): Promise<void> {
     const { name, imageId, snapshotId } = target;
     // A mapping keeps its name when another node renames the image and creates a new one with that name.
     const find = async () =>
@@ -61,8 +94,13 @@ export class KernelMappings {
     const present = await find();
     if (!present || !(await this.keepIfConnected(present))) {
       await rm(link, { force: true });
-      // A fence blocklists a whole client, so each image needs its own.
-      await this.ceph.rbd(['map', this.specOf(name), '--options', 'noshare']);
+      await installGuestDiskRules(this.root);
+      await this.ceph
+        .rbd(['map', this.specOf(name), '--options', [...commonOptions, ...options].join(',')])
+        .catch((error: unknown) => {
+          // The code is -1 after a timeout or a signal, which say nothing about the kernel.
+          throw error instanceof ExecError && error.code > 0 ? new MappingRefusedError(name, error) : error;
+        });
     }
     const mapping = await find();
     if (!mapping) {
@@ -116,6 +154,11 @@ export class KernelMappings {
     for (const mapping of await this.mappings(matches))
       await this.unmapDevice(mapping).catch((error: unknown) => errors.push(error));
     if (errors.length > 0) throw errors[0];
+  }
+
+  /** Returns the devices to which this node has mapped an image. */
+  async devicesOf(name: string): Promise<string[]> {
+    return (await this.mappings((other) => other === name)).map(({ device }) => device);
   }
 
   /** Returns the addresses of the clients through which this node has mapped an image. */

@@ -1,26 +1,29 @@
 /**
- * Checks the kernel client against a fake `rbd` command and sysfs. test/lab/ceph-failover.test.ts uses the real ones.
+ * Checks the kernel client against a fake `rbd` command and sysfs. The labs ceph-failover and ceph-vms use the real ones.
  *
  * @module-tag safety
  */
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { keylessSource } from '../../guests/qemu/confinement/keyless-source.ts';
 import { tpmStatePath } from '../../guests/qemu/resources/tpm.ts';
 import { testServices } from '../../node/testing/services.ts';
 import * as slowdown from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import type { StorageDriver } from '../core/driver.ts';
+import type { DeviceNeed, StorageDriver } from '../core/driver.ts';
 import { unfenceableImages } from '../tools/rbd-sysfs.ts';
 import { createRbdDriver } from './rbd.ts';
 
 const disk = 'vm-100-disk-0';
 let root: string;
+let taskLog: string[];
 
 /** The files `fsid` and `id` hold the IDs of the cluster and of every image. */
 const program = (home: string) => `#!/bin/sh
+[ $# -gt 4 ] || exit 0
 shift 4
 cd ${home}
 echo "$*" >> calls
@@ -51,9 +54,10 @@ esac
 
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'ryokan-ceph-'));
-  for (const name of ['rbd', 'ceph', 'rados'])
+  taskLog = [];
+  for (const name of ['rbd', 'ceph', 'rados', 'udevadm', 'modprobe'])
     await writeFile(join(root, name), program(root), { mode: 0o755 });
-  for (const name of ['dev', 'records', 'sys/bus/rbd/devices'])
+  for (const name of ['dev', 'records', 'sys/bus/rbd/devices', 'run/udev/control'])
     await mkdir(join(root, name), { recursive: true });
   await writeFile(join(root, 'id'), '10ab');
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`);
@@ -64,10 +68,20 @@ afterEach(async () => {
   await rm(root, { recursive: true });
 });
 
+/** An empty `krbd` leaves the option out. */
 const createDriver = (krbd = '1') =>
   createRbdDriver(
-    { storage: 'ceph', type: 'rbd', properties: { pool: 'guests', monhost: 'monitor', krbd } },
-    { runFolder: join(root, 'run'), secret: () => undefined, exclusive: (_name, work) => work() },
+    {
+      storage: 'ceph',
+      type: 'rbd',
+      properties: { pool: 'guests', monhost: 'monitor', ...(krbd && { krbd }) },
+    },
+    {
+      runFolder: join(root, 'run'),
+      secret: () => undefined,
+      exclusive: (_name, work) => work(),
+      logToTask: (line) => void taskLog.push(String(line)),
+    },
     root,
   );
 
@@ -85,7 +99,71 @@ async function deviceOf(driver: StorageDriver, name = disk): Promise<string> {
 
 const mapped = () => [0, 1, 2, 3].filter((number) => existsSync(join(root, `dev/rbd${number}`)));
 
-it('maps only the state of a TPM without krbd, and unmaps it with the guest', async () => {
+async function sourceForVm(driver: StorageDriver, need?: DeviceNeed) {
+  const services = testServices({ storage: { driver: async () => driver }, settings: { node: 'pve1' } });
+  return keylessSource(services, `ceph:${disk}`, driver.blockSource(disk), need);
+}
+
+it('gives a VM a device instead of the key by default, and leaves the tools on librbd', async () => {
+  const driver = await driverOf('aaaa', '');
+  const device = { driver: 'host_device', filename: join(root, 'dev/rbd-pve/aaaa/guests', disk) };
+  expect([await sourceForVm(driver, 'planned'), mapped()]).toMatchObject([device, []]);
+  expect([await sourceForVm(driver), mapped()]).toMatchObject([device, [0]]);
+  expect(await calls()).toContain('--options noshare,rxbounce,ms_mode=prefer-crc');
+  expect(await readdir(join(root, 'etc/udev/rules.d'))).toEqual(['61-ryokan-guest-disks.rules']);
+  expect([driver.blockSource(disk).driver, await records(), taskLog]).toEqual([
+    'rbd',
+    [expect.any(String)],
+    [],
+  ]);
+});
+
+it('gives a VM the key with krbd 0', async () => {
+  expect([(await sourceForVm(await driverOf('aaaa', '0'))).driver, mapped()]).toEqual(['rbd', []]);
+});
+
+it.each([
+  ['has no client', () => rm(join(root, 'sys/bus/rbd'), { recursive: true }), /lacks the kernel module/],
+  ['refuses the image', () => writeFile(join(root, 'fail-map'), ''), /cannot map/],
+])('gives a VM the key and logs it if the kernel %s', async (_case, cause, reason) => {
+  await cause();
+  expect((await sourceForVm(await driverOf('aaaa', ''))).driver).toBe('rbd');
+  expect(taskLog).toEqual([expect.stringMatching(reason)]);
+});
+
+it('does not fall back to the key if the client of a mapping cannot be recorded', async () => {
+  await writeFile(join(root, 'fail-setxattr'), '');
+  await expect(sourceForVm(await driverOf('aaaa', ''))).rejects.toThrow();
+});
+
+it('encrypts the traffic of the kernel client if librbd is configured to', async () => {
+  const driver = await driverOf('aaaa', '');
+  await rm(join(root, 'run/ceph.conf'));
+  await writeFile(join(root, 'run/ceph.conf'), '[global]\n\tms client mode = secure\n');
+  await sourceForVm(driver);
+  expect(await calls()).toContain('ms_mode=secure');
+});
+
+it('grows an open image only if it is mapped, because librbd in QEMU does that itself', async () => {
+  const driver = await driverOf('aaaa', '');
+  await writeFile(join(root, 'usage'), '{"pools":[{"name":"guests","stats":{"stored":0,"max_avail":1e9}}]}');
+  await driver.resize(disk, 8192, true);
+  expect(await calls()).not.toContain('resize');
+  await sourceForVm(driver);
+  await driver.resize(disk, 8192, true);
+  expect(await calls()).toContain('resize');
+});
+
+it('reports the clients of other nodes, but not an idle mapping of this one', async () => {
+  const driver = await driverOf('aaaa', '');
+  await sourceForVm(driver);
+  await writeFile(join(root, 'locks'), '[{"address":"other"}]');
+  expect(await driver.usage?.(disk)).toMatchObject({ clients: [], lockHolders: ['other'] });
+  await using _opened = await open(join(root, 'dev/rbd0'));
+  expect((await driver.usage?.(disk))?.clients).toHaveLength(1);
+});
+
+it('maps only the state of a TPM with krbd 0, and unmaps it with the guest', async () => {
   const driver = await driverOf('aaaa', '0');
   await driver.prepare?.(disk);
   expect(mapped()).toEqual([]);

@@ -1,12 +1,15 @@
 /**
- * Driver for the `rbd` storage type, which stores images in a Ceph pool. QEMU accesses them through librbd.
- * With `krbd`, the kernel maps them as block devices, which containers require. The state of a TPM is always mapped.
+ * Driver for the `rbd` storage type, which stores images in a Ceph pool. By default, the kernel maps the disks of running
+ * VMs, so that QEMU needs no key, and the node's tools use librbd. With `krbd 1`, everything uses the kernel, which
+ * containers require. With `krbd 0`, only the state of a TPM is mapped.
  */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { ExecError } from '../../host/process/exec.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
 import { isOn } from '../core/config/storage-config.ts';
 import type {
+  DeviceNeed,
   DriverHost,
   ImageUsage,
   Leftover,
@@ -16,12 +19,13 @@ import type {
   StorageStatus,
 } from '../core/driver.ts';
 import { imageInUseError } from '../core/errors.ts';
+import { indexLocalHolders } from '../deletion/local-holders.ts';
 import { CephClient } from '../tools/ceph.ts';
 import { readPoolStatus } from '../tools/ceph-pool-status.ts';
 import { createFlatDriver, unlessTaken } from './block-base.ts';
 import type { FlatBackend, FlatSnapshots, FlatVolume } from './flat-backend.ts';
 import { type ImageClient, ImageClients } from './rbd-clients.ts';
-import { KernelMappings } from './rbd-mappings.ts';
+import { KernelMappings, MappingRefusedError } from './rbd-mappings.ts';
 
 /** `systemRoot` replaces the directory that contains `sys` and `dev` in tests. */
 export const createRbdDriver = (
@@ -119,7 +123,7 @@ class CephPool implements FlatBackend {
       independentClones: [],
       resize: true,
       directIo: true,
-      avoidIoUring: this.usesKrbd ? 'cached' : undefined,
+      avoidIoUring: 'cached',
       thin: true,
       incrementalSend: false,
     };
@@ -204,7 +208,8 @@ class CephPool implements FlatBackend {
   }
 
   async resize(file: string, size: number, isOpen: boolean): Promise<void> {
-    if (isOpen && this.source(file).driver === 'rbd') return;
+    // A QEMU that uses librbd grows the image itself.
+    if (isOpen && !this.usesKrbd && (await this.mappings.devicesOf(file)).length === 0) return;
     await this.rbd(['resize', '--no-progress', '--size', `${size}B`, this.nameOf(file)]);
   }
 
@@ -217,9 +222,26 @@ class CephPool implements FlatBackend {
     if (this.usesKrbd) await this.map(file, snapshot);
   }
 
-  async mapDevice(file: string): Promise<QemuBlockSource> {
+  async mapDevice(file: string, need: DeviceNeed): Promise<QemuBlockSource | undefined> {
+    const isOptional = need !== 'required' && !this.usesKrbd;
+    if (isOptional && this.properties.krbd !== undefined) return undefined;
+    const fallBack = (reason: AnyText): undefined => {
+      if (need === 'planned') return;
+      this.host.logToTask?.(
+        msg`[storage.cephKeyGiven] QEMU gets the key of the Ceph pool '${this.pool}' to open '${file}': ${reason}`,
+      );
+    };
+    if (isOptional && !(await this.mappings.isAvailable()))
+      return fallBack(msg`[storage.noKernelClient] this node lacks the kernel module 'rbd' or udev`);
     await this.mappings.identifyCluster();
-    await this.map(file);
+    // Like librbd, use protocol v2, which can be encrypted. The kernel's default is v1.
+    const options = isOptional ? [`ms_mode=${this.client.encryptsTraffic ? 'secure' : 'prefer-crc'}`] : [];
+    try {
+      if (need !== 'planned') await this.map(file, undefined, options);
+    } catch (error) {
+      if (isOptional && error instanceof MappingRefusedError) return fallBack(textOf(error));
+      throw error;
+    }
     return { driver: 'host_device', filename: this.mappings.path(file) };
   }
 
@@ -232,10 +254,10 @@ class CephPool implements FlatBackend {
       });
   }
 
-  private async map(file: string, snapshot?: string): Promise<void> {
+  private async map(file: string, snapshot?: string, options?: readonly string[]): Promise<void> {
     await this.host.claimVolumes?.(ownerOf(file));
     const { id: imageId = '' } = await this.imageInfo(file);
-    if (snapshot === undefined) return this.mappings.map({ name: file, imageId });
+    if (snapshot === undefined) return this.mappings.map({ name: file, imageId }, options);
     const snapshotId = String((await this.allSnapshots(file)).find(({ name }) => name === snapshot)?.id);
     await this.mappings.map({ name: `${file}@${snapshot}`, imageId, snapshotId });
   }
@@ -243,6 +265,11 @@ class CephPool implements FlatBackend {
   /** `name` is `image` or `image@snapshot`. */
   async unmap(name: string): Promise<void> {
     await this.mappings.unmap((mapped) => mapped === name);
+  }
+
+  /** Writes the page cache of a mapped image, which QEMU does not flush with `cache=unsafe`. */
+  async flush(file: string): Promise<void> {
+    for (const device of await this.mappings.devicesOf(file)) await run('sync', [device]);
   }
 
   private async unmapWithSnapshots(file: string): Promise<void> {
@@ -290,13 +317,20 @@ class CephPool implements FlatBackend {
   async usage(file: string): Promise<ImageUsage> {
     const { mirroring, modify_timestamp: modified = '' } = await this.imageInfo(file);
     const lastWrite = Date.parse(modified) / 1000 || undefined;
-    // An idle mapping of this node is a client too, and rbd-mirror watches every mirrored image.
-    // `rbd rm` tells those apart from other clients.
-    if (mirroring?.state === 'enabled' || (await this.mappings.addressesOf(file)).length > 0)
-      return { lastWrite };
-    const addressesOf = (clients: readonly ImageClient[]) => clients.map(({ address }) => address);
+    // rbd-mirror watches every mirrored image. `rbd rm` tells it apart from other clients.
+    if (mirroring?.state === 'enabled') return { lastWrite };
+    // A mapping of this node is a client even while it is idle. With krbd, the caller checks the device itself.
+    const own = await this.mappings.addressesOf(file);
+    const ignored = own.length > 0 && !this.usesKrbd && (await this.isOpenHere(file)) ? [] : own;
+    const addressesOf = (clients: readonly ImageClient[]) =>
+      clients.map(({ address }) => address).filter((address) => !ignored.includes(address));
     const clients = addressesOf(await this.clients.watchers(file));
     return { clients, lockHolders: addressesOf(await this.clients.lockHolders(file)), lastWrite };
+  }
+
+  private async isOpenHere(file: string): Promise<boolean> {
+    const holdersOf = await indexLocalHolders();
+    return (await Promise.all((await this.mappings.devicesOf(file)).map(holdersOf))).flat().length > 0;
   }
 
   /** Ignores the mappings of this node, because the kernel refuses to unmap one that is open. */
@@ -375,6 +409,7 @@ class CephSnapshots implements FlatSnapshots {
   }
 
   async create(file: string, snapshot: string): Promise<void> {
+    await this.pool.flush(file);
     await this.pool.rbd(['snap', 'create', '--no-progress', this.nameOf(file, snapshot)]);
   }
 

@@ -70,6 +70,12 @@ export class CephClient {
     return join(this.folder, 'ceph.conf');
   }
 
+  /** True if the configuration tells librbd or the kernel client to encrypt its traffic. */
+  get encryptsTraffic(): boolean {
+    const setting = /^[^#;\n]*\bms[_ -](?:client[_ -])?mode[ \t]*=[ \t"]*(?:prefer-)?secure/m;
+    return setting.test(readTextIfPresent(this.configurationPath) ?? '');
+  }
+
   /**
    * Writes the monitor addresses and keyring with which rbd and QEMU connect to Ceph. Only root and, for RBD,
    * the guest user can read the files.

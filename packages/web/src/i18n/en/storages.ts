@@ -47,8 +47,8 @@ export const storages = {
   'storageOption.reservations': 'Persistent reservations',
   'storageOption.reservationsHelp':
     'To turn this on, choose Test reservations under Multipath in the disks of a node.',
-  'storageOption.krbd': 'Use the kernel client (KRBD)',
-  'storageOption.krbdHelp': 'Required for containers.',
+  'storageOption.krbd': 'Always use the kernel client (KRBD)',
+  'storageOption.krbdHelp': 'Required for containers. Running VMs use it by default.',
   'storageOption.monhost': 'Monitors',
   'storageOption.monhostHelp': 'Default: the monitors in /etc/ceph/ceph.conf on the node.',
   'storageOption.mountpoint': 'Mount point',

@@ -48,8 +48,8 @@ export const storages = {
   'storageOption.reservations': '永続予約',
   'storageOption.reservationsHelp':
     '有効にするには、ノードのディスクの「マルチパス」で「永続予約をテスト」を選択します。',
-  'storageOption.krbd': 'カーネルのクライアント (KRBD) を使用',
-  'storageOption.krbdHelp': 'コンテナに必要です。',
+  'storageOption.krbd': '常にカーネルのクライアント (KRBD) を使用',
+  'storageOption.krbdHelp': 'コンテナに必要です。実行中の VM は既定で使用します。',
   'storageOption.monhost': 'モニタ',
   'storageOption.monhostHelp': '既定値: ノードの /etc/ceph/ceph.conf にあるモニタ',
   'storageOption.mountpoint': 'マウントポイント',

@@ -74,7 +74,8 @@ export async function startMirror(
   // A full mirror first zeroes its whole target, which takes minutes for a large qcow2 image. The mode `top` omits
   // that step, and copies the same data if the source has no backing image (`qmp_blockdev_mirror` in QEMU).
   const skipsZeroing = sync === 'full' && isZeroed && !(await imageNode(qmp, key)).backing;
-  await qmp.execute('blockdev-add', target);
+  const findsHoles = target.discard === 'unmap' && (await isMappedFromCeph(qmp, key));
+  await qmp.execute('blockdev-add', findsHoles ? { ...target, 'detect-zeroes': 'unmap' } : target);
   await qmp.execute('blockdev-mirror', {
     'job-id': job,
     // QEMU can only mirror a root node, so the source is the throttle filter.
@@ -85,6 +86,15 @@ export async function startMirror(
     'auto-dismiss': false,
     speed,
   });
+}
+
+/** Ceph's kernel client reports no holes, so a copy would fill its target with zeros. */
+async function isMappedFromCeph(qmp: QmpClient, key: string): Promise<boolean> {
+  const { file } = await imageNode(qmp, key);
+  const nodes = await qmp.execute<{ 'node-name': string; file: string }[]>('query-named-block-nodes', {
+    flat: true,
+  });
+  return nodes.some((node) => node['node-name'] === file?.name && node.file.startsWith('/dev/rbd'));
 }
 
 /**

@@ -8,6 +8,7 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { CopyPlan, NewVolume } from '../../core/copy/copy-plan.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
+import { keylessSource } from '../confinement/keyless-source.ts';
 import { addDiskKey } from '../disk-key.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
@@ -87,7 +88,7 @@ async function targetNode(services: GuestServices, volid: string, mirror: Mirror
     'node-name': name,
     driver: format,
     ...secret,
-    file: { ...source, 'node-name': file },
+    file: { ...(await keylessSource(services, volid, source)), 'node-name': file },
   });
 }
 

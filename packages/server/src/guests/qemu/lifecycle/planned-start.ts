@@ -111,7 +111,7 @@ async function volumeOf(
   const drive = parseDrive(key, text);
   try {
     if (!refersToVolume(drive)) return describeHostDrive(drive);
-    return services ? await resolveVolume(services, key, text) : placeholderOf(drive);
+    return services ? await resolveVolume(services, key, text, 'planned') : placeholderOf(drive);
   } catch {
     return placeholderOf(drive);
   }

@@ -15,6 +15,7 @@ import { recreateFile } from '../../../host/files.ts';
 import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { readSettings } from '../../../host/node-settings.ts';
 import { isShared } from '../../../storage/core/config/storage-config.ts';
+import type { DeviceNeed } from '../../../storage/core/driver.ts';
 import { managedPathState } from '../../../storage/hardware/san/outage.ts';
 import { requireFileChain, requireVolumeChain } from '../../../storage/images/backing-chain.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
@@ -25,6 +26,7 @@ import { customCpuOf } from '../command-line/cpu-models.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';
 import { hostDrive } from '../command-line/host-drive.ts';
 import type { QemuHost, ResolvedTap, ResolvedVolume } from '../command-line/host-input.ts';
+import { keylessSource } from '../confinement/keyless-source.ts';
 import { type DriveValue, isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { slotTable } from '../firmware/slot-table.ts';
 import { cpuFacts, ioUringSupport, ovmfFolder, qemuVersion } from '../qemu-facts.ts';
@@ -134,14 +136,18 @@ async function volumeOf(
   }
 }
 
-/** Resolves how QEMU opens a drive's volume. Returns undefined for an empty drive. */
+/**
+ * Resolves how QEMU opens a drive's volume. Returns undefined for an empty drive. Pass `planned` if QEMU is not going to
+ * open it.
+ */
 export async function resolveVolume(
   services: GuestServices,
   key: string,
   text: string,
+  need?: DeviceNeed,
 ): Promise<ResolvedVolume | undefined> {
   const drive = parseDrive(key, text);
-  const located = await locateVolume(services, drive);
+  const located = await locateVolume(services, drive, need);
   const volume = located && (await withBackingFiles(drive, located));
   if (!volume || volume.readOnly || volume.directIo === false) return volume;
   return (await isMisalignedForDirectIo(volume)) ? { ...volume, isMisaligned: true } : volume;
@@ -157,13 +163,22 @@ async function withBackingFiles(drive: DriveValue, volume: ResolvedVolume): Prom
   return backingFiles.length === 0 ? volume : { ...volume, backingFiles };
 }
 
-async function locateVolume(services: GuestServices, drive: DriveValue): Promise<ResolvedVolume | undefined> {
+async function locateVolume(
+  services: GuestServices,
+  drive: DriveValue,
+  need?: DeviceNeed,
+): Promise<ResolvedVolume | undefined> {
   if (!refersToVolume(drive)) return hostDrive(drive);
   const volume = await services.storage.info(drive.file);
   const format =
     (['qcow2', 'vmdk', 'luks'] as const).find((candidate) => candidate === volume.format) ?? 'raw';
   const { capabilities } = await services.storage.driver(parseVolumeId(drive.file).storage);
-  const source = await services.storage.blockSource(drive.file);
+  const source = await keylessSource(
+    services,
+    drive.file,
+    await services.storage.blockSource(drive.file),
+    need,
+  );
   // The frozen instance on a fenced node keeps its locks, which would prevent the failover.
   const skipsLocks =
     source.driver === 'file' &&

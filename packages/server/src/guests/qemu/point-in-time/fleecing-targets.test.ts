@@ -22,7 +22,7 @@ test.each([
       info: async () => ({ size }),
       driver: async () => ({ capabilities: { thin: true }, status: async () => status }),
       allocate: async () => 'pool:vm-100-disk-9',
-      imageSource: async () => ({}),
+      imageSource: async () => ({ source: { driver: 'host_device' as const } }),
       async makeRoom() {
         status = { ...status, available: status.available + status.trash, trash: 0 };
         return true;
@@ -80,7 +80,7 @@ test('puts each image on the storage of its disk, and names only the storage tha
         status: async () => ({ total: 1000, available: free[id] ?? 0 }),
       }),
       allocate: async (id: string) => `${id}:vm-100-disk-9`,
-      imageSource: async () => ({}),
+      imageSource: async () => ({ source: { driver: 'host_device' as const } }),
       makeRoom: async () => false,
     },
   });

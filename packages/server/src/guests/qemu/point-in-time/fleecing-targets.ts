@@ -14,6 +14,7 @@ import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { keylessSource } from '../confinement/keyless-source.ts';
 import type { JsonObject } from '../qmp/client.ts';
 import { OverwriteBuffer } from './overwrite-buffer.ts';
 import { FileSpaceCheck, PoolSpaceCheck, type SpaceCheck } from './space-checks.ts';
@@ -173,7 +174,8 @@ export class FleecingTargets {
       check.imageBytes += size;
       this.poolChecks.set(storageId, check);
     }
-    const { source, key } = await storage.imageSource(allocated);
+    const { source: toolSource, key } = await storage.imageSource(allocated);
+    const source = await keylessSource(this.services, allocated, toolSource);
     const node = key ? { driver: 'luks', 'key-secret': key.id, file: { ...source } } : { ...source };
     return { source: node, volid: allocated, timeoutSeconds: imageTimeoutSeconds };
   }

@@ -275,7 +275,7 @@ async function rootOptions(
   const config = requireQemuConfig(file.properties, vmid);
   if (key === 'efidisk0') return { driver: 'raw', 'node-name': root, size: ovmfFiles(config).varsSize };
   const drive = configuredDrives(config).find((candidate) => candidate.key === key);
-  const volume = await resolveVolume(services, key, file.properties[key] ?? '');
+  const volume = await resolveVolume(services, key, file.properties[key] ?? '', 'planned');
   if (!drive || !volume) throw new Error(`the configuration has no disk '${key}'`);
   const names = { root, format: `format-${key}`, file: `file-${key}` };
   const { file: _below, ...own } = driveNodes(

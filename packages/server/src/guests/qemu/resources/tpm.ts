@@ -66,7 +66,7 @@ export async function tpmStatePath(
     throw tpmError(msg`[qemu.tpmEncrypted] '${file}' is encrypted. Use the format raw or qcow2`);
   if (format !== 'raw') return undefined;
   const { storage, name } = parseVolumeId(file);
-  const device = await (await services.storage.driver(storage)).mapDevice?.(name);
+  const device = await (await services.storage.driver(storage)).mapDevice?.(name, 'required');
   const { driver, filename } = device ?? (await services.storage.blockSource(file));
   if ((driver !== 'file' && driver !== 'host_device') || typeof filename !== 'string') return undefined;
   // swtpm separates options with commas and has no way to escape them.

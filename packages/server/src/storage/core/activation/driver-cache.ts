@@ -2,7 +2,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { Logger } from '../../../host/log.ts';
 import { waitForBaseLun } from '../../hardware/san/base-lun.ts';
@@ -24,7 +24,12 @@ import { type FenceGate, withFenceGate } from './fence-gate.ts';
 import { networkFileSystemOf } from './network-paths.ts';
 
 type Context = FolderContext &
-  HostContext & { readonly log: Logger; readonly claims?: VolumeClaims; readonly fenceGate?: FenceGate };
+  HostContext & {
+    readonly log: Logger;
+    readonly logToTask?: ((line: AnyText) => void) | undefined;
+    readonly claims?: VolumeClaims;
+    readonly fenceGate?: FenceGate;
+  };
 
 /**
  * How long an activation stays valid. Afterwards the storage is activated again, which detects and reconnects
@@ -128,7 +133,8 @@ export class DriverCache {
     const claimVolumes = async (vmid: number) => this.context.claims?.claim(vmid);
     const isRegisteredWith = (wwid: string) =>
       catalog.sanRegistration.read(this.context.store, this.context.node)?.luns[wwid] !== undefined;
-    const host = { ...driverHost(this.context, config.storage), claimVolumes, isRegisteredWith };
+    const logToTask = (line: AnyText) => this.context.logToTask?.(line);
+    const host = { ...driverHost(this.context, config.storage), claimVolumes, isRegisteredWith, logToTask };
     const createFor = (fileSystem: string | undefined) =>
       fileSystem && type.createOnNetwork
         ? type.createOnNetwork(config, host, fileSystem)

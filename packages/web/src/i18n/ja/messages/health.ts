@@ -235,6 +235,12 @@ export const health = {
   'health.bondRemedy': 'リンク、スイッチのポート、およびその LACP 設定を確認してください。',
   'health.passwordRemedy': 'pveum passwd admin@pve を実行してください。',
   'health.fileRemedy': '{0} を編集してください。',
+  'health.cephKeys':
+    '実行中の VM が Ceph ストレージの鍵を保持しています。その VM から脱出した攻撃者は、プールのすべてのディスクにアクセスできます。',
+  'health.cephKeysOptOut':
+    'pvesm set STORAGE --delete krbd で「krbd 0」を削除してから、VM を再起動するかマイグレーションしてください。',
+  'health.cephKeysRemedy':
+    'VM を再起動するかマイグレーションしてください。その後も表示される VM については、カーネルがディスクをマップできなかった理由がそのタスクのログに記録されています。',
   'health.guestConfigRemedy':
     '/etc/pve にあるゲストの設定ファイルを修正するか、ゲストをバックアップからリストアしてください。',
   'health.diskSpaceRemedy': '容量を使用しているファイルは、du -xh --max-depth=2 {0} で確認できます。',

@@ -137,6 +137,10 @@ export const storage = {
     'ZFS データセット「{0}」のマウントポイントが「{2}」ではなく「{1}」です。プロパティ「mountpoint」を修正してください。',
   'storage.replaceFailed':
     '「{0}」を置き換えられません。内容は変更されていません。マウントされていないことと、ファイルシステムに空きがあることを確認してください。',
+  'storage.cephKeyGiven': '「{1}」を開くため、Ceph プール「{0}」の鍵を QEMU に渡します: {2}',
+  'storage.noKernelClient': 'このノードには、カーネルモジュール「rbd」または udev がありません。',
+  'storage.notMapped':
+    'カーネルが Ceph のイメージ「{0}」をマップできません。dmesg を確認してください。原因: {1}',
   'storage.noDevice':
     'デバイス {0} が現れません。dmesg と systemctl status systemd-udevd を確認してください。',
   'storage.noFileContent': 'コンテンツ「{0}」としてファイルを保存することはできません。',
