@@ -167,11 +167,19 @@ function unusedColumns(columns: readonly Column[], fields: Columns): Text[] {
     new Set(values).size === values.length &&
     !mostly(values, isInternalId) &&
     mostly(values, (value) => looksLikeEmail(value) || looksLikeNumber(value) || looksLikeLogin(value));
+  const namesOthers = (heading: string, values: readonly string[]) =>
+    !headingOf(heading) &&
+    values.length > 1 &&
+    new Set(values).size === values.length &&
+    values.every((value) => looksLikeName(value) && value.includes(' ') && !isKana(value));
   const unused = columns.filter(
     ({ index, heading, values }) =>
       !used.has(index) &&
       !isRowCounter(values) &&
-      (heading === '' || usedHeadings.includes(heading) || (!fields.has('login') && identifies(values))),
+      (heading === '' ||
+        usedHeadings.includes(heading) ||
+        namesOthers(heading, values) ||
+        (!fields.has('login') && identifies(values))),
   );
   return unused.length === 0
     ? []

@@ -52,9 +52,9 @@ export function headerDoubt([first, ...others]: readonly Row[], fields: Columns)
     : undefined;
 }
 
-/** A lone word can be a heading or a login, and nothing in the file tells which. */
+/** Single words can be headings, a login or the parts of a name, and nothing in the file tells which. */
 export function headerWarning([first, second]: readonly Row[]): Text | undefined {
-  return first && second && /^\p{L}+$/u.test(rowText(first))
+  return first && second && filledCells(first).every((cell) => /^\p{L}+$/u.test(cell))
     ? msg`[roster.firstIsMember] Row ${first.number} is read as a member: ${rowText(first)}. If it is a heading, choose it as the header (--header-row)`
     : undefined;
 }
@@ -63,6 +63,13 @@ export function headerWarning([first, second]: readonly Row[]): Text | undefined
 export function severalDoubt({ row, name, login, loginSource }: RosterMember): Text | undefined {
   return loginSource === 'name' && /^[a-z][a-z\d ._-]*$/.test(name) && name.includes(' ')
     ? msg`[roster.maybeSeveral] Row ${row} may list several logins: ${name}. Put each in a separate row, or keep the row as one member with the login '${login}' (--keep-rows)`
+    : undefined;
+}
+
+/** Questions a name with a separator that the file's columns do not use. */
+export function listDoubt({ row, name, login, loginSource }: RosterMember): Text | undefined {
+  return loginSource === 'name' && /[、;]/.test(name)
+    ? msg`[roster.maybeList] Row ${row} may list several members: ${name}. Put each in a separate row, or keep the row as one member with the login '${login}' (--keep-rows)`
     : undefined;
 }
 
@@ -97,8 +104,14 @@ export function doubtfulAmong(
     mostly(members, hasDigit),
   ];
   const namesLackDigits = mostly(members, ({ name }) => /^\D+$/.test(name));
+  const isTable = mostly(rows, (row) => filledCells(row).length > 1);
+  const titlesAreRare = !mostly(rows, isTitle);
   return (row, member) => {
     const { login, loginSource } = member;
+    if (titlesAreRare && isTitle(row)) return true;
+    // A footer fills one cell. A member may have only a student number too, but that has no space.
+    const [first = '', ...others] = filledCells(row);
+    if (isTable && others.length === 0 && first.includes(' ') && loginSource !== 'name') return true;
     // A footer has a date or a count where members have a name.
     if (namesLackDigits && /\d/.test(member.name)) return true;
     if (loginSource === 'name')

@@ -17,6 +17,7 @@ import {
   headerWarning,
   hiddenRowsWarning,
   isRemark,
+  listDoubt,
   severalDoubt,
   usualSource,
 } from './non-members.ts';
@@ -176,7 +177,10 @@ function readBody(body: readonly Row[], { fields, headings, options, isKept }: R
     const asHeader = mayLackHeader && row === body[0] ? headerDoubt(body, fields) : undefined;
     if (asHeader || result instanceof Text) return asHeader;
     if (!isDoubtful(row, result))
-      return headings.length === 0 && options['name-column'] === undefined ? severalDoubt(result) : undefined;
+      return (
+        listDoubt(result) ??
+        (headings.length === 0 && options['name-column'] === undefined ? severalDoubt(result) : undefined)
+      );
     return msg`[roster.maybeNoMember] Row ${row.number} may not be a member: ${rowText(row)}. Skip it (--skip-rows), or keep it with the login '${result.login}' (--keep-rows)`;
   };
   const members = new Map<string, RosterMember>();

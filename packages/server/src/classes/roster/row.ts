@@ -66,6 +66,6 @@ export const isRowCounter = (values: readonly string[]): boolean =>
 
 export const isTitle = (row: Row): boolean =>
   filledCells(row).length === 1 &&
-  /名簿|一覧|リスト|クラス|年度|演習|講座|\d ?[年組]|\b(?:roster|class|course|list|students|members)(?: |$)| \d+(?: |$)|: /i.test(
+  /名簿|一覧|リスト|クラス|年度|演習|講座|\d ?[年組]|\b(?:roster|class|course|list|students|members|group|section|team)(?: |$)| \d+(?: |$)|: /i.test(
     filledCells(row).join(),
   );
