@@ -142,6 +142,7 @@ export const account = {
   'audit.result.failed': 'Failed',
   'audit.result.ok': 'OK',
   'audit.result.refused': 'Denied',
+  'audit.result.started': 'Started',
   'audit.time': 'Time',
   'audit.verify': 'Verify',
   'audit.verifyFailed': 'Failed to verify the audit log',

@@ -142,6 +142,7 @@ export const account = {
   'audit.result.failed': '失敗',
   'audit.result.ok': '成功',
   'audit.result.refused': '拒否',
+  'audit.result.started': '開始',
   'audit.time': '日時',
   'audit.verify': '検証',
   'audit.verifyFailed': '監査ログを検証できませんでした',

@@ -78,7 +78,13 @@ export default function Audit() {
               key: 'result',
               title: t('word.result'),
               width: 'min(8rem, 23vw)',
-              render: ({ result: outcome }) => <Badge tone={tones[outcome]}>{t(resultKeys[outcome])}</Badge>,
+              // The record is written when the task starts, and the task can still fail.
+              render: ({ result: outcome, upid }) =>
+                outcome === 'ok' && upid ? (
+                  <Badge tone="info">{t('audit.result.started')}</Badge>
+                ) : (
+                  <Badge tone={tones[outcome]}>{t(resultKeys[outcome])}</Badge>
+                ),
             },
           ]}
           empty={<Empty title={t('audit.nothing')} />}
