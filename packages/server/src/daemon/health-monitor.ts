@@ -12,7 +12,7 @@ import { isVoting, quorumCheck, votesCheck } from '../cluster/health.ts';
 import { type Members, votersOf } from '../cluster/members-document.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import { withLastKnown } from '../config-store/last-known.ts';
-import { guestName } from '../guests/guest-name.ts';
+import { guestName, vmidWithName } from '../guests/guest-name.ts';
 import { guestStatesCheck, guestsByBridge } from '../guests/health.ts';
 import { containerVolumesCheck } from '../guests/lxc/health.ts';
 import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
@@ -65,6 +65,7 @@ export function createHealthMonitor(services: Services, daemon: () => DaemonServ
     isOnline: (node) => daemon().peers.isOnline(node),
     hasWrongClock: (node) => daemon().resources.get(`node/${node}`)?.reason === 'clock',
     client: (timeoutMs) => clusterClient(services, { signal: AbortSignal.timeout(timeoutMs) }),
+    nameGuest: (vmid) => vmidWithName(store, vmid),
     notify: (event) => notify(services, event),
   });
 }

@@ -5,7 +5,13 @@ import type { FindingHistory } from './history.ts';
 import { type Changes, compareWithLedger, type Observation } from './ledger.ts';
 import type { LedgerSource } from './ledger-files.ts';
 import type { MergedFinding } from './merge.ts';
-import { downgradedMessage, type Message, newFindingsMessage, resolvedMessage } from './messages.ts';
+import {
+  downgradedMessage,
+  type GuestNamer,
+  type Message,
+  newFindingsMessage,
+  resolvedMessage,
+} from './messages.ts';
 import type { Severity } from './results.ts';
 
 type Wording = Pick<FindingEvent, 'text' | 'texts'>;
@@ -17,6 +23,7 @@ interface AnnouncerParts {
   readonly earlierEvents: () => Promise<FindingEvent[]>;
   /** Returns whether a mute covers the finding at this severity. */
   readonly isMuted: (id: string, severity: Severity) => boolean;
+  readonly nameGuest: GuestNamer;
   readonly send: (message: Message) => Promise<void>;
 }
 
@@ -31,7 +38,7 @@ export class Announcer {
 
   /** Calls must not overlap. */
   async announce(observation: Observation): Promise<void> {
-    const { source, history, isMuted, send } = this.parts;
+    const { source, history, isMuted, nameGuest, send } = this.parts;
     const { ledger, save } = source();
     const changes = compareWithLedger(ledger, this.absentSince, observation);
     const advice = new Map(
@@ -47,11 +54,11 @@ export class Announcer {
       const notified = ledger[id]?.notified;
       return notified !== undefined && !isMuted(id, notified);
     });
-    if (changes.toNotify.length > 0) this.unsent.push(newFindingsMessage(changes.toNotify));
+    if (changes.toNotify.length > 0) this.unsent.push(newFindingsMessage(changes.toNotify, nameGuest));
     const gone = reported.filter(({ id }) => !advice.has(id));
     if (gone.length > 0) this.unsent.push(resolvedMessage(gone));
     const downgraded = reported.flatMap(({ id }) => advice.get(id) ?? []);
-    if (downgraded.length > 0) this.unsent.push(downgradedMessage(downgraded));
+    if (downgraded.length > 0) this.unsent.push(downgradedMessage(downgraded, nameGuest));
     const opened = changes.opened.map((found) => eventOf('new', found.since, found, wordingOf(found)));
     try {
       await history.add([...opened, ...resolved]);

@@ -2,6 +2,7 @@
 
 import { recoveriesFirst } from '@ryokan/api/methods/cluster/health-order.ts';
 import { type AnyText, joinTexts, msg, Text, textIn } from '@ryokan/api/text.ts';
+import { guestsEvidence } from '../host/health-check.ts';
 import type { FindingEvent, ReportedFinding } from '../host/health-reader.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { wording } from '../notifications/templates/wording.ts';
@@ -16,16 +17,22 @@ export type Message = Pick<NotificationEvent, 'severity' | 'subject' | 'text' | 
   readonly type: string;
 };
 
+/** Returns a VMID with the name of its guest, such as `100 (web)`. */
+export type GuestNamer = (vmid: number) => string;
+
 export const eventOf = ({ type, ...message }: Message, hostname: string): NotificationEvent => ({
   ...message,
   time: Date.now(),
   fields: { type, hostname },
 });
 
-export const newFindingsMessage = (findings: readonly ReportedFinding[]): Message => ({
+export const newFindingsMessage = (findings: readonly ReportedFinding[], nameGuest: GuestNamer): Message => ({
   type: 'health',
   severity: severities[statusOf(findings)],
-  ...wording(msg`[notice.health] Health: ${headline(findings, countNew)}`, listOf(findings.map(describe))),
+  ...wording(
+    msg`[notice.health] Health: ${headline(findings, countNew)}`,
+    listOf(findings.map((found) => describe(found, nameGuest))),
+  ),
 });
 
 export const resolvedMessage = (events: readonly FindingEvent[]): Message => ({
@@ -39,16 +46,16 @@ export const resolvedMessage = (events: readonly FindingEvent[]): Message => ({
   ),
 });
 
-export const downgradedMessage = (findings: readonly ReportedFinding[]): Message => ({
+export const downgradedMessage = (findings: readonly ReportedFinding[], nameGuest: GuestNamer): Message => ({
   type: 'health',
   severity: 'info',
   ...wording(
     msg`[notice.downgraded] Downgraded to advice: ${headline(findings, countAny)}`,
-    listOf(findings.map(describe)),
+    listOf(findings.map((found) => describe(found, nameGuest))),
   ),
 });
 
-export function summaryMessage(findings: readonly ReportedFinding[]): Message {
+export function summaryMessage(findings: readonly ReportedFinding[], nameGuest: GuestNamer): Message {
   const problems = findings.filter(({ severity }) => severity !== 'info');
   const open = problems.filter((found) => found['muted-until'] === undefined);
   const withoutOpen =
@@ -63,7 +70,7 @@ export function summaryMessage(findings: readonly ReportedFinding[]): Message {
       msg`[notice.summary] Health summary: ${verdict}`,
       findings.length === 0
         ? [msg`[notice.allPassed] All checks have passed.`]
-        : listOf(recoveriesFirst(findings).map(describe)),
+        : listOf(recoveriesFirst(findings).map((found) => describe(found, nameGuest))),
     ),
   };
 }
@@ -91,9 +98,9 @@ const severityNames = {
   info: msg`[notice.info] INFO`,
 };
 
-function describe(found: ReportedFinding): AnyText {
+function describe(found: ReportedFinding, nameGuest: GuestNamer): AnyText {
   const { id, severity, nodes, 'muted-until': until } = found;
-  const evidence = textIn(found, 'evidence');
+  const evidence = found.guests ? guestsEvidence(found.guests.map(nameGuest)) : textIn(found, 'evidence');
   const remedy = textIn(found, 'remedy');
   const muted = until === undefined ? [] : [msg`[notice.muted] (muted until ${readableTime(until)})`];
   const lines = [

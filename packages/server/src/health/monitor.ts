@@ -22,7 +22,7 @@ import type { Ledger, OpenFinding } from './ledger.ts';
 import { clusterLedger, type LedgerSource, localLedger } from './ledger-files.ts';
 import { MemoryBackedFile } from './memory-backed-file.ts';
 import { type ClusterHealth, type MergedFinding, mergeFindings, type NodeResult } from './merge.ts';
-import { eventOf, type Message, summaryMessage } from './messages.ts';
+import { eventOf, type GuestNamer, type Message, summaryMessage } from './messages.ts';
 import { activeMutes, covers, withMutes } from './mutes.ts';
 import { type PeerAccess, PeerReports } from './peer-reports.ts';
 import { type NodeReport, nowSeconds, type RunMode } from './results.ts';
@@ -37,6 +37,7 @@ export interface MonitorParts extends PeerAccess {
   /** Called once, on first use. */
   checks(): readonly HealthCheck[];
   versions(): Promise<Record<string, string>>;
+  readonly nameGuest: GuestNamer;
   notify(event: NotificationEvent): Promise<void>;
 }
 
@@ -76,6 +77,7 @@ export class HealthMonitor implements HealthReader {
         history: this.events,
         earlierEvents: () => this.history({ limit: 5000 }),
         isMuted: (id, severity) => covers(activeMutes(store).get(id), severity),
+        nameGuest: parts.nameGuest,
         send: (message) => this.send(message),
       });
     this.announcers = { node: announcer(this.ledgers.node), cluster: announcer(this.ledgers.cluster) };
@@ -104,7 +106,8 @@ export class HealthMonitor implements HealthReader {
     await this.announce('node', health, false);
     if (this.peers.coordinator() !== this.parts.node || !this.parts.hasQuorum() || this.isClosed) return;
     await this.announce('cluster', health, false);
-    if (await claimSummary(this.parts.store, nowSeconds())) await this.send(summaryMessage(health.findings));
+    if (await claimSummary(this.parts.store, nowSeconds()))
+      await this.send(summaryMessage(health.findings, this.parts.nameGuest));
   }
 
   /** Runs all checks on all nodes, and announces the changes without delay. */

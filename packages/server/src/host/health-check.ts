@@ -113,7 +113,7 @@ export const finding = (
   ...(guests ? { guests: [...guests] } : {}),
   ...withTexts({
     text,
-    evidence: guests ? msg`[health.guestList] Guests: ${listOf(guests)}` : evidence,
+    evidence: guests ? guestsEvidence(guests) : evidence,
     remedy,
   }),
 });
@@ -130,3 +130,6 @@ export const maxListed = 30;
 /** Formats a list for the evidence of a finding, and cuts off a long one. */
 export const listOf = (items: readonly (string | number)[]): string =>
   items.slice(0, maxListed).join(', ') + (items.length > maxListed ? `, ... (${items.length})` : '');
+
+export const guestsEvidence = (guests: readonly (string | number)[]): AnyText =>
+  msg`[health.guestList] Guests: ${listOf(guests)}`;

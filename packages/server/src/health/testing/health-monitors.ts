@@ -77,6 +77,7 @@ export async function cluster(names = ['a', 'b', 'c'], older: readonly string[] 
           new ClusterClient({
             transport: async (peer, { path }) => JSON.parse(JSON.stringify(await get(peer, path))),
           }),
+        nameGuest: String,
         async notify({ subject }) {
           if (state.isOutboxFull) throw new Error('no space');
           sent.push(subject);
