@@ -14,8 +14,8 @@ const found = { ...finding('f1', 'warning', text, { evidence: text, remedy: text
 test.each([
   testEvent('t1', 'n1'),
   failureEvent({ node: 'n1', services: new Map([['vm:100', 'n2']]) }, 0),
-  eventOf(newFindingsMessage([found]), 'n1', String),
-  eventOf(summaryMessage([found]), 'n1', String),
+  eventOf(newFindingsMessage([found], String), 'n1'),
+  eventOf(summaryMessage([found], String), 'n1'),
 ])('leaves no English in the queued notification $subject', (event) => {
   const translated = translateEvent(JSON.parse(JSON.stringify(event)), messages);
   expect(translated.subject + translated.text.replace('ha-manager status', '')).not.toMatch(/[a-z]{3}/);
