@@ -24,6 +24,7 @@ import type { BuildOptions } from 'esbuild';
 import { buildCli, networkDefaults } from '../../packages/cli/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { manualScript, manualSources, renderManual, type Site } from '../manual/render.ts';
+import { leanBuiltins } from './lean-builtins.ts';
 import { compile, hardeningFlags, type NativeProgram, nativePrograms } from './native.ts';
 import { programScript } from './program-script.ts';
 
@@ -271,6 +272,7 @@ export async function bundle(
     format: 'esm',
     external,
     ...more,
+    plugins: [...(more.plugins ?? []), leanBuiltins],
     banner: { js: `${commonJsBanner}\n${networkDefaults}` },
     legalComments: 'none',
     // Minify because V8 keeps the source text in memory. Limit the line length to keep positions in stack

@@ -27,4 +27,4 @@ newline='
 '
 # See packages/server/src/host/process/heap-tuning.ts.
 export MALLOC_TRIM_THRESHOLD_=131072
-RYOKAN_ANNOUNCE=1 exec "$node" --max-semi-space-size=4 --expose-gc "${lines%%"$newline"*}" --data "${lines#*"$newline"}"
+RYOKAN_ANNOUNCE=1 exec "$node" --max-semi-space-size=4 --managed-zone-memory --expose-gc "${lines%%"$newline"*}" --data "${lines#*"$newline"}"

@@ -2,8 +2,8 @@
  * Checks the health of each etcd member. Members are queried individually, so an unresponsive member does not
  * affect the others. Works without quorum.
  */
-import * as http from 'node:http';
-import * as https from 'node:https';
+import http from 'node:http';
+import https from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';

@@ -2,8 +2,8 @@
  * Client for etcd's JSON gateway, built on Node's HTTP client
  * (docs/decisions/0002-etcd-over-json-gateway.md).
  */
-import * as http from 'node:http';
-import * as https from 'node:https';
+import http from 'node:http';
+import https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

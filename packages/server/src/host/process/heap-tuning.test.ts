@@ -1,27 +1,20 @@
+import { join } from 'node:path';
 import v8 from 'node:v8';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { compactHeapWhenIdle } from './heap-tuning.ts';
+import { run } from './exec.ts';
+import { compactHeapWhenIdle, workerFlags } from './heap-tuning.ts';
 
-const state = { heapMB: 0, utilization: 0, collections: 0, youngMB: 0 };
+const state = { heapMB: 0, utilization: 0, collections: 0 };
 
 beforeEach(() => {
-  Object.assign(state, { heapMB: 40, utilization: 0, collections: 0, youngMB: 1 });
+  Object.assign(state, { heapMB: 40, utilization: 0, collections: 0 });
   vi.useFakeTimers({ toFake: ['setTimeout', 'Date'] });
   vi.stubGlobal('performance', { now: Date.now, eventLoopUtilization: () => state });
-  vi.stubGlobal('gc', (options?: { type: string }) =>
-    Object.assign(
-      state,
-      options?.type === 'minor' ? { youngMB: 1 } : { heapMB: 30, collections: state.collections + 1 },
-    ),
-  );
-  vi.spyOn(v8, 'getHeapSpaceStatistics').mockImplementation(() =>
-    partial([{ space_name: 'new_space', physical_space_size: state.youngMB * 1e6 }]),
-  );
+  vi.stubGlobal('gc', () => Object.assign(state, { heapMB: 30, collections: state.collections + 1 }));
   vi.spyOn(v8, 'getHeapStatistics').mockImplementation(() =>
     partial({ total_physical_size: state.heapMB * 1e6 }),
   );
-  vi.spyOn(v8, 'setFlagsFromString').mockReturnValue();
   vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 100_000, system: 0 });
 });
 afterEach(() => {
@@ -54,17 +47,32 @@ test('waits until the event loop is quiet and the process has no task', () => {
   expect(collectionsAfter(5)).toBe(1);
 });
 
-test('shrinks the young generation of an idle process without another full collection', () => {
-  state.youngMB = 16;
-  compactHeapWhenIdle();
-  expect(collectionsAfter(6)).toBe(1);
-  expect(state.youngMB).toBe(1);
-});
+test('returns the memory of a real process to the system', async () => {
+  vi.useRealTimers();
+  vi.unstubAllGlobals();
+  const script = `
+    import { compactHeapWhenIdle } from ${JSON.stringify(join(import.meta.dirname, 'heap-tuning.ts'))};
+    let objects = Array.from({ length: 3e6 }, (_, index) => ({ index }));
+    const before = process.memoryUsage.rss();
+    objects = undefined;
+    const collect = gc;
+    globalThis.gc = (options) => {
+      collect(options);
+      console.log(before - process.memoryUsage.rss());
+      process.exit();
+    };
+    compactHeapWhenIdle();
+    setTimeout(() => {}, 60_000);`;
+  const { stdout } = await run(process.execPath, [...workerFlags, '--input-type=module', '--eval', script]);
+  expect(Number(stdout)).toBeGreaterThan(80e6);
+}, 90_000);
 
-test('pauses for 50 s after a collection that took 100 ms', () => {
+test('pauses for 50 s after a collection that took 100 ms, except after the first', () => {
   compactHeapWhenIdle();
   expect(collectionsAfter(1)).toBe(1);
   state.heapMB = 60;
-  expect(collectionsAfter(45)).toBe(1);
-  expect(collectionsAfter(10)).toBe(2);
+  expect(collectionsAfter(5)).toBe(2);
+  state.heapMB = 60;
+  expect(collectionsAfter(45)).toBe(2);
+  expect(collectionsAfter(10)).toBe(3);
 });

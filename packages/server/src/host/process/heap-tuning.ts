@@ -19,13 +19,19 @@ export function unsetMallocTrimEnv(): void {
 }
 
 /**
+ * V8 otherwise takes its parser's memory from glibc, which cannot return the gaps that remain after the bundles have been
+ * loaded. That wastes about 10 MB.
+ */
+const commonFlags = ['--managed-zone-memory', '--expose-gc'];
+
+/**
  * V8's young generation grows to three times the semi-space size (MB). The default of 16 is tuned for
  * compute-heavy programs.
  */
-export const daemonFlags = ['--max-semi-space-size=4', '--expose-gc'];
+export const daemonFlags = ['--max-semi-space-size=4', ...commonFlags];
 /** A backup of many small files allocates quickly, and a small heap would have to be collected all the time. */
-export const workerFlags = ['--max-semi-space-size=16', '--initial-old-space-size=64', '--expose-gc'];
-export const gatewayFlags = ['--max-semi-space-size=8', '--expose-gc'];
+export const workerFlags = ['--max-semi-space-size=16', '--initial-old-space-size=64', ...commonFlags];
+export const gatewayFlags = ['--max-semi-space-size=8', ...commonFlags];
 
 const firstCheckMs = 1000;
 const checkIntervalMs = 5000;
@@ -36,11 +42,6 @@ const maxIdleUtilization = 0.1;
 /** Limits the collections to this share of one core. */
 const maxCpuShare = 0.002;
 
-/** A shrunken young generation stays below this size. */
-const maxIdleYoungBytes = 2.5e6;
-
-const youngBytes = (): number =>
-  v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.physical_space_size ?? 0;
 const heapBytes = (): number => v8.getHeapStatistics().total_physical_size;
 
 /**
@@ -55,11 +56,10 @@ export function compactHeapWhenIdle(isIdle = () => true): void {
     if (isQuiet && performance.now() >= notBeforeMs && heapBytes() > limitBytes) {
       const before = process.cpuUsage();
       compactHeap();
-      notBeforeMs = performance.now() + process.cpuUsage(before).user / 1000 / maxCpuShare;
+      // The first requests follow the collection after startup, and leave much garbage too.
+      if (limitBytes > 0)
+        notBeforeMs = performance.now() + process.cpuUsage(before).user / 1000 / maxCpuShare;
       limitBytes = Number.POSITIVE_INFINITY;
-    } else if (isQuiet && youngBytes() > maxIdleYoungBytes) {
-      // V8 shrinks the young generation only in a collection that follows five seconds with few allocations.
-      globalThis.gc?.({ type: 'minor' });
     }
     const bytes = heapBytes();
     limitBytes = Math.min(limitBytes, bytes + Math.max(minGrowth.bytes, bytes * minGrowth.share));
@@ -69,9 +69,5 @@ export function compactHeapWhenIdle(isIdle = () => true): void {
   setTimeout(check, firstCheckMs).unref();
 }
 
-function compactHeap(): void {
-  // As a permanent flag, this would lengthen the collections of a busy process too.
-  v8.setFlagsFromString('--compact-on-every-full-gc');
-  globalThis.gc?.();
-  v8.setFlagsFromString('--no-compact-on-every-full-gc');
-}
+/** Also shrinks the young generation. Any other kind of collection leaves the freed pages in V8's pool, where they stay resident. */
+const compactHeap = (): void => globalThis.gc?.({ type: 'major', execution: 'sync', flavor: 'last-resort' });

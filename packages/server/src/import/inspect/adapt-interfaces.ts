@@ -9,7 +9,8 @@ import type { InterfaceSettings, SystemFacts } from './facts.ts';
 import type { Findings } from './findings.ts';
 
 const option = 'interface-names';
-const inOrder = new Intl.Collator('en', { numeric: true }).compare;
+// A collator at this level would load 3 MB of ICU into every process.
+const inOrder = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
 /** Matches the names that udev derives from the place of a device. */
 const hardwareName = /^en[ops]\d/;
 

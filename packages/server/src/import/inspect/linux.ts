@@ -16,7 +16,8 @@ const neededModules: Readonly<Record<Controller, readonly string[]>> = {
 
 /** The btrfs subvolumes in which Ubuntu, Debian, Fedora and SUSE put the root. */
 const rootSubvolumes = ['/@/.snapshots/1/snapshot', '/@', '/@rootfs', '/root'];
-const byVersion = new Intl.Collator('en', { numeric: true }).compare;
+// A collator at this level would load 3 MB of ICU into every process.
+const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
 
 export async function inspectLinux(
   fileSystems: readonly GuestFileSystem[],
