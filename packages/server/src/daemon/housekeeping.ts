@@ -10,6 +10,7 @@ import { every } from '../host/every.ts';
 import { readDirOrEmpty } from '../host/files.ts';
 import { MetricsArchive } from '../metrics/archive.ts';
 import type { Services } from '../node/services.ts';
+import { storagesWithUnpackedImages, trimUnpackedImages } from '../storage/sources/oci/unpacked-images.ts';
 import type { NodeDb } from '../tasks/node-db.ts';
 import { trimTaskLogs } from '../tasks/task-retention.ts';
 
@@ -23,6 +24,15 @@ export const startHousekeeping = (parts: Parts, db: NodeDb): (() => Promise<void
     log: parts.log,
     level: 'warn',
   }).stop;
+
+/** Guests can fill a storage without asking the node for room. */
+const cacheIntervalMs = 10_000;
+
+export function startCacheTrimming({ paths, log }: Parts): () => Promise<void> {
+  const trim = () =>
+    Promise.all(storagesWithUnpackedImages(paths).map((id) => trimUnpackedImages(paths, id)));
+  return every('the check of the unpacked images', cacheIntervalMs, trim, { log, level: 'warn' }).stop;
+}
 
 export async function removeExpired(parts: Parts, db: NodeDb): Promise<void> {
   const beforeMs = Date.now() - retentionMs;

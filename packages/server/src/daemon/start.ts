@@ -92,7 +92,7 @@ import { showConfigFiles } from './config-files-process.ts';
 import { superviseRestarts } from './container-restarts.ts';
 import { createDispatcher, gatewayServices, markReady, printLoginHelp, socketServices } from './endpoints.ts';
 import { provideHostInterface } from './host-interface.ts';
-import { startHousekeeping } from './housekeeping.ts';
+import { startCacheTrimming, startHousekeeping } from './housekeeping.ts';
 import { assertPeersSupported } from './peer-releases.ts';
 import { releaseUnusedClaims, sweepDataFolder, sweepSpool } from './recovery.ts';
 
@@ -156,6 +156,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     fromComponent('space reserve', daemon.space),
     fromStarter('config backups', () => backUpDaily(paths, log)),
     fromStarter('housekeeping', () => startHousekeeping(services, core.db)),
+    fromStarter('unpacked images', () => startCacheTrimming(services)),
     fromStarter('event log', () => recordEvents(store, services.eventLog, log)),
     fromStarter('KSM', () => startKsmControl(services)),
     fromStarter('login watch', () => closeStreamsOnRevocation(services)),

@@ -26,6 +26,7 @@
  *     inherited-volumes/      marks of the volumes that the original node had before `restore-node`
  *     bitmaps/                dirty bitmaps of stopped VMs; see guests/qemu/saved-bitmaps/
  *     created-volumes/        marks of the volumes that this node has allocated on shared storages
+ *     unpacked-images/        links to the storages' caches; see storage/sources/oci/unpacked-images.ts
  *     disk-probe              rewritten while HA is in use, to detect a failed disk; see cluster/fencing/disk-probe.ts
  *     drivers/                external storage drivers
  *     health/                 open findings of the health checks, and their history

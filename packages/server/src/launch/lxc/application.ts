@@ -12,8 +12,9 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { isApplication } from '../../guests/lxc/application/kind.ts';
 import { authorizePull, cachedImages } from '../../storage/sources/oci/cache.ts';
-import { defaultMaxEntries, isImageArchive, withImage } from '../../storage/sources/oci/image.ts';
+import { archiveIdentity, isImageArchive, withImage } from '../../storage/sources/oci/image.ts';
 import { requireReference } from '../../storage/sources/oci/pull.ts';
+import { realPathsIn } from '../../storage/sources/oci/real-paths.ts';
 import { catalogVolumes } from '../../storage/sources/templates/defaults.ts';
 import type { LaunchTask } from '../steps.ts';
 import type { LaunchRequest, Offer } from '../types.ts';
@@ -149,7 +150,9 @@ export async function inspectArchive(
     reservations: services.storage.reservations,
     signal: task.signal,
   };
-  const volumes = await withImage(await pathOf(services, location), options, async ({ info, readTree }) => {
+  const archive = await pathOf(services, location);
+  const identity = await archiveIdentity(archive);
+  const volumes = await withImage(archive, options, async ({ info, readTree }) => {
     const isCovered = ({ path }: PlannedVolume) =>
       requested.some((other) => path.startsWith(`${other.path}/`));
     const ofImage: PlannedVolume[] = [
@@ -157,14 +160,18 @@ export async function inspectArchive(
       ...parseVolumes(catalogVolumes(info.reference)).filter((volume) => !isCovered(volume)),
     ];
     const declared = request['image-volumes'] === false ? [] : ofImage;
-    if (requested.length + declared.length === 0) return [];
-    const tree = await readTree({ maxEntries: defaultMaxEntries, verifies: false });
+    const all = [...requested, ...declared];
+    if (all.length === 0) return [];
+    const wanted = all.map(({ path, source }) => ({
+      path,
+      isFile: !!source && statSync(source.path).isFile(),
+    }));
+    const realPaths = await realPathsIn(services.paths, { identity, readTree }, wanted);
     const byPath = new Map<string, PlannedVolume>();
-    for (const volume of [...requested, ...declared]) {
-      const isFile = volume.source !== undefined && statSync(volume.source.path).isFile();
-      const path = isFile ? tree.realFile(volume.path) : tree.realFolder(volume.path);
+    for (const [index, volume] of all.entries()) {
+      const path = realPaths[index];
       const problem = msg`[launch.volumeImpossible] no volume can be mounted at '${volume.path}' in this image`;
-      if (path !== undefined && canMountAt(path)) byPath.set(path, byPath.get(path) ?? { ...volume, path });
+      if (path && canMountAt(path)) byPath.set(path, byPath.get(path) ?? { ...volume, path });
       else if (requested.includes(volume)) throw new ParameterError({ volume: problem });
       else task.log(problem);
     }

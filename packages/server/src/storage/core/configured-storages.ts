@@ -5,6 +5,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { isInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { Logger } from '../../host/log.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -13,6 +14,7 @@ import { BackupIndex } from '../backup-index/backup-index.ts';
 import { SpaceWaitReporter } from '../copy/waiting-for-space.ts';
 import type { VolumeDeletionGround } from '../deletion/grounds.ts';
 import { diskKey } from '../images/disk-keys.ts';
+import { trimUnpackedImages } from '../sources/oci/unpacked-images.ts';
 import { type HeldRemoval, makeRoom, type TrashServices } from '../trash/trash.ts';
 import { DriverCache } from './activation/driver-cache.ts';
 import { StatusQueries } from './activation/status-queries.ts';
@@ -104,9 +106,12 @@ class Manager implements ManagerContext {
     return space.usage(this, storage);
   }
 
-  makeRoom(storage: string, bytes = 0): Promise<boolean> {
+  async makeRoom(storage: string, bytes = 0): Promise<boolean> {
+    // The daemon's own check of that cache reports a failure.
+    const hasTrimmed =
+      !isInDryRun() && (await trimUnpackedImages(this.paths, storage, bytes).catch(() => false));
     const queryStatus = () => this.statuses.query(storage);
-    return makeRoom(this.trash, storage, bytes, { queryStatus, log: this.logEviction });
+    return (await makeRoom(this.trash, storage, bytes, { queryStatus, log: this.logEviction })) || hasTrimmed;
   }
 
   async removeHeldSnapshot(request: HeldRemoval): Promise<void> {

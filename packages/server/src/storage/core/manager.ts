@@ -81,8 +81,8 @@ export interface StorageManager {
   /** Like `summary`, but rejects with the cause if the storage is offline. */
   usage(storage: string): Promise<StorageStatus>;
   /**
-   * Deletes the oldest entries of the trash until `bytes` can be written with space to spare. Returns true if it has
-   * deleted any. Does nothing in a dry run, or if the bytes would not fit anyway.
+   * Deletes the unpacked images, and then the oldest entries of the trash, until `bytes` can be written with space to spare.
+   * Returns true if it has deleted any. Does nothing in a dry run, and keeps the trash if the bytes would not fit anyway.
    */
   makeRoom(storage: string, bytes?: number): Promise<boolean>;
   /**

@@ -11,7 +11,8 @@ import type { ChangeContext } from '../../core/guest-services.ts';
 import { requireLxcConfig } from '../config.ts';
 import { runContainerSetup } from '../lifecycle/run-setup.ts';
 import { unpackTemplate } from '../template/unpack.ts';
-import { withMounted } from '../volumes/task-mount.ts';
+import { unpackOnce } from '../template/unpack-once.ts';
+import { containerVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, parseVolume } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { formatImageSettings, parseImageSettings } from './image-settings.ts';
@@ -36,8 +37,8 @@ export async function unpackNewRoot(
   const request = formatVolume('rootfs', { ...present, volume: `${storage}:${gib}` });
   const created = await prepareVolume(owner, 'rootfs', request, context);
   const log = (line: AnyText) => context.log(line);
-  const settings = await withMounted(owner, { rootfs: created }, context, async (root) => {
-    const { program } = await unpackTemplate({
+  const unpack = (root: string) =>
+    unpackTemplate({
       archive,
       root,
       ids,
@@ -48,6 +49,10 @@ export async function unpackNewRoot(
       onProgress: (fraction) => context.progress?.(fraction, msg`[lxc.extracting] extracting`),
       log,
     });
+  const volumes = containerVolumes({ rootfs: created });
+  const unpacked = await unpackOnce(owner, volumes, archive, context, unpack);
+  const settings = await withVolumes(owner, volumes, context, async (root) => {
+    const { program } = unpacked ?? (await unpack(root));
     if (!program)
       throw new RyokanError(
         'parameter',

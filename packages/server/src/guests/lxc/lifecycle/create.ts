@@ -28,6 +28,7 @@ import { needsDefaultNesting } from '../setup/nesting.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { programOptions } from '../template/oci-program.ts';
 import { type UnpackOptions, unpackTemplate } from '../template/unpack.ts';
+import { unpackOnce } from '../template/unpack-once.ts';
 import { withoutFilledVolumes } from '../volumes/filled-volumes.ts';
 import { containerVolumes, mountedVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
@@ -103,13 +104,14 @@ export async function provisionContainer(
   );
   const owner: VolumeOwner = { services, vmid, ids };
   const dataKeys = options.restores ? [] : lxcMountKeys.filter((key) => namesImage(key, values));
+  const areAllNew = !hasHostRoot && containerVolumes(values).every(({ value }) => newVolumeRequest(value));
   for (const key of ['rootfs', ...lxcMountKeys]) {
     const text = values[key];
     if (text !== undefined) values[key] = await prepareVolume(owner, key, text, context);
     context.signal.throwIfAborted();
   }
   try {
-    await populateVolumes(owner, values, dataKeys, options, context);
+    await populateVolumes(owner, values, { dataKeys, areAllNew }, options, context);
   } finally {
     if (hasHostRoot) await discardUnpackedRoot(services.paths, vmid);
   }
@@ -151,7 +153,7 @@ const embeddedConfig = ['etc/vzdump', 'etc/vzdump/pct.conf', 'etc/vzdump/pct.fw'
 async function populateVolumes(
   owner: VolumeOwner,
   values: Record<string, string>,
-  dataKeys: readonly string[],
+  { dataKeys, areAllNew }: { readonly dataKeys: readonly string[]; readonly areAllNew: boolean },
   options: CreateOptions,
   context: ChangeContext,
 ): Promise<void> {
@@ -159,8 +161,8 @@ async function populateVolumes(
   const { archive, content, deferred, pace, ignoresErrors, onIgnoredError, restores = false } = options;
   const all = containerVolumes(values, options.mountPaths);
   const volumes = await withoutFilledVolumes(owner, all, dataKeys, context);
-  const populate = async (root: string) => {
-    const { program, image } = await unpackTemplate({
+  const unpack = (root: string) =>
+    unpackTemplate({
       archive,
       ...(content ? { content, deferred } : {}),
       pace,
@@ -177,6 +179,10 @@ async function populateVolumes(
       onProgress: (fraction) => context.progress?.(fraction, msg`[lxc.extracting] extracting`),
       log: (line) => context.log(line),
     });
+  const usesCache = areAllNew && !restores && !pace && !ignoresErrors;
+  const unpacked = usesCache ? await unpackOnce(owner, volumes, archive, context, unpack) : undefined;
+  const populate = async (root: string) => {
+    const { program, image } = unpacked ?? (await unpack(root));
     if (restores) return warnOfFullVolumes(vmid, root, context);
     const tree = new ContainerTree(root, ids);
     if (program) Object.assign(values, programOptions(values, program.settings, image));

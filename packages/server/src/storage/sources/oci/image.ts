@@ -1,6 +1,6 @@
 /** Reads an image from an archive that skopeo, podman or `docker save` has written, whether compressed or not. */
 
-import { open } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
 import { basename, posix } from 'node:path';
 import { formatImageReference, parseImageReference } from '@ryokan/api/schema/images/image-reference.ts';
 import { compressionOf } from '../../../host/archive-compression.ts';
@@ -53,6 +53,12 @@ export interface ReadOptions {
 export const defaultMaxEntries = 2_000_000;
 
 const concurrentLayers = 4;
+
+/** Returns a string that changes whenever the file is replaced or written. */
+export async function archiveIdentity(path: string): Promise<string> {
+  const { ino, size, mtimeNs, ctimeNs } = await stat(path, { bigint: true });
+  return [path, ino, size, mtimeNs, ctimeNs].join(' ');
+}
 
 /** Reads only the first members, so it is quick even for a large compressed file. */
 export async function isImageArchive(path: string): Promise<boolean> {

@@ -200,6 +200,10 @@ export const lxc = {
   'lxc.extracting': '展開中',
   'lxc.loginNotSet':
     'root のパスワードと SSH 鍵は設定されませんでした: オペレーティングシステムを認識できません (ostype「unmanaged」)。pct enter でコンテナの中から設定するか、似たディストリビューションの ostype を指定して作成し直してください。',
+  'lxc.unpackedEarlier': '以前に展開した「{0}」のファイルをコピーしました',
+  'lxc.unpackedNotCached': '展開したイメージをキャッシュできませんでした: {0}',
+  'lxc.unpackedNotCopied':
+    'キャッシュされた「{0}」のファイルをコピーできませんでした: {1}。もう一度実行すると、イメージを展開し直します。',
   'lxc.unpackedImage': 'OCI イメージ「{0}」を展開しました',
   'lxc.stoppingAfterTimeout': 'コンテナが {0} 秒以内にシャットダウンしなかったため、強制停止します',
   'lxc.sizeNotLimited':
