@@ -24,10 +24,12 @@ import { firstPaint, firstPaintSideBySide } from './first-paint.ts';
 import { http } from './http.ts';
 import { idle, idleSideBySide } from './idle.ts';
 import { guestImport } from './import.ts';
+import { anotherApplication } from './launch/another-application.ts';
 import { application } from './launch/application.ts';
 import { demo } from './launch/demo.ts';
 import { exec } from './launch/exec.ts';
 import { launch } from './launch/launch.ts';
+import { manyGuests } from './launch/many-guests.ts';
 import { serviceChecks } from './launch/service-checks.ts';
 import { stack } from './launch/stack.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
@@ -59,6 +61,8 @@ const benches: Readonly<Record<string, Bench>> = {
   clone,
   launch,
   application,
+  'another-application': anotherApplication,
+  'many-guests': manyGuests,
   stack,
   demo,
   exec,

@@ -104,9 +104,9 @@ export interface CoreOptions {
   readonly dataDir: string;
   /** Process name in the log, either daemon or worker. */
   readonly role: string;
-  /** Returns the owner ID for locks taken by this process. */
+  /** Returns the owner ID for the locks and claims of the caller. */
   readonly lockOwner: () => string;
-  /** Writes a line to the log of the task that this process runs. */
+  /** Writes a line to the log of the calling task. */
   readonly logToTask?: (line: AnyText) => void;
   /** Runs before anything reads the store. The daemon creates the initial users and keys here. */
   readonly prepare?: (store: ConfigStore, paths: DataPaths) => Promise<unknown>;
@@ -167,7 +167,12 @@ export async function createCore(options: CoreOptions): Promise<Core> {
       await forgetMissingReplicaVolumes(services, storageId, vmid);
       await markRemovedVolumes(services, storageId, vmid);
     },
-    claims: new VolumeClaims(join(paths.run, 'volume-claims'), locks, options.role === 'worker'),
+    claims: new VolumeClaims(
+      join(paths.run, 'volume-claims'),
+      locks,
+      options.role === 'worker',
+      options.lockOwner,
+    ),
   });
   const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });
   const services: Services = {

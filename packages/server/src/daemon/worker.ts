@@ -2,8 +2,10 @@
  * Worker process that connects to the daemon, waits for a job and runs it. The worker loads its code and
  * connects in advance, so that a task starts within milliseconds. It survives a daemon restart and reconnects
  * afterward. After a successful task, the daemon may give the worker another task instead of letting it exit.
+ * Some tasks run side by side in one worker (tasks/shared-workers.ts).
  */
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { connect, type Socket } from 'node:net';
 import { withAction } from '../config-store/action.ts';
 import { warmUpVmStart } from '../guests/qemu/lifecycle/warm-up.ts';
@@ -33,24 +35,35 @@ export async function runWorker(dataDir: string): Promise<void> {
   const core = await createCore({
     dataDir,
     role: 'worker',
-    lockOwner: () => worker?.job?.upid ?? 'worker',
-    logToTask: (line) => worker?.running?.log(line),
+    lockOwner: () => worker?.calling()?.job.upid ?? 'worker',
+    logToTask: (line) => worker?.calling()?.context?.log(line),
     tasks: () => noTasks,
   });
   worker = new TaskWorker(core);
   await worker.start();
 }
 
+interface RunningJob {
+  readonly job: Job;
+  readonly abort: AbortController;
+  context?: TaskContext;
+}
+
 class TaskWorker {
-  job: Job | undefined;
-  running: TaskContext | undefined;
-  private abort = new AbortController();
+  private readonly jobs = new Map<string, RunningJob>();
+  private readonly callingUpid = new AsyncLocalStorage<string>();
   private socket: Socket | undefined;
 
   private administration: Promise<void> | undefined;
 
   constructor(private readonly core: Core) {
     core.undos.defineOnDemand(() => this.loadAdministration());
+  }
+
+  /** Returns the job for which the caller runs. A callback of a connection that an earlier job has opened runs for none. */
+  calling(): RunningJob | undefined {
+    if (this.jobs.size === 1) return this.jobs.values().next().value;
+    return this.jobs.get(this.callingUpid.getStore() ?? '');
   }
 
   private loadAdministration(): Promise<void> {
@@ -62,19 +75,19 @@ class TaskWorker {
 
   async start(): Promise<void> {
     process.on('SIGTERM', () => {
-      if (!this.job) process.exit(0);
-      this.abort.abort();
+      if (this.jobs.size === 0) process.exit(0);
+      for (const { abort } of this.jobs.values()) abort.abort();
     });
     process.on('SIGINT', () => {});
     process.title = 'ryokan-worker';
 
     if (!(await this.connectDaemon())) process.exit(1);
-    if (!this.job) {
+    if (this.jobs.size === 0) {
       await warmUpVmStart(this.core.services).catch((error: unknown) =>
         this.core.services.log.warn({ err: error }, 'the rehearsal of a start failed'),
       );
     }
-    compactHeapWhenIdle(() => !this.job);
+    compactHeapWhenIdle(() => this.jobs.size === 0);
   }
 
   private send(message: ToDaemon): void {
@@ -88,7 +101,8 @@ class TaskWorker {
       attempt.once('connect', () => {
         this.socket = attempt;
         const pstart = processStat(process.pid)?.startTime ?? 0;
-        this.send({ type: 'hello', pid: process.pid, pstart, ...(this.job ? { upid: this.job.upid } : {}) });
+        const [upid, ...otherUpids] = this.jobs.keys();
+        this.send({ type: 'hello', pid: process.pid, pstart, upid, otherUpids });
         attempt.on(
           'data',
           jsonLines<ToWorker>((message) => this.receive(message)),
@@ -101,21 +115,20 @@ class TaskWorker {
 
   private async lostDaemon(): Promise<void> {
     // An idle worker has no reason to wait for the daemon to return.
-    if (!this.job) process.exit(0);
+    if (this.jobs.size === 0) process.exit(0);
     await waitUntil(() => this.connectDaemon(), { intervalMs: 250 });
   }
 
   private receive(message: ToWorker): void {
-    // If there is no job, the stop request was meant for the task that just ended.
-    if (message.type === 'stop') {
-      if (this.job) this.abort.abort();
-    } else if (!this.job) {
-      this.job = message.job;
-      void this.work(message.job);
-    }
+    // The task may have ended before the stop request arrived.
+    if (message.type === 'stop') return this.jobs.get(message.upid)?.abort.abort();
+    const running = { job: message.job, abort: new AbortController() };
+    this.jobs.set(message.job.upid, running);
+    void this.callingUpid.run(message.job.upid, () => this.work(running));
   }
 
-  private async work(current: Job): Promise<void> {
+  private async work(running: RunningJob): Promise<void> {
+    const { job: current, abort } = running;
     const { table, undos, db } = this.core;
     const succeeded = await runTask(
       current,
@@ -123,7 +136,7 @@ class TaskWorker {
         if (!table.get(current.method)) await this.loadAdministration();
         const entry = table.get(current.method);
         if (entry?.kind !== 'task') throw new Error(`'${current.method}' is not a task`);
-        this.running = task;
+        running.context = task;
         const action = current.action && { ...current.action, upid: current.upid };
         await withAction(current.user, action, () => entry.handler.run(current.params as never, task));
       },
@@ -131,18 +144,17 @@ class TaskWorker {
         db,
         logFolder: this.core.services.paths.taskLogs,
         undos,
-        signal: this.abort.signal,
+        signal: abort.signal,
         send: (message) => this.send(message),
         cleanUp: () => this.core.services.storage.releaseClaimedVolumes(),
       },
     );
+    this.jobs.delete(current.upid);
     // Reuse the process only after a success, because a failed task may leave it in an unknown state.
-    if (succeeded && !this.abort.signal.aborted && this.socket?.writable) {
-      this.job = undefined;
-      this.abort = new AbortController();
-      this.send({ type: 'idle' });
-      return;
-    }
+    const isSpent = !succeeded || abort.signal.aborted;
+    // A shared worker must not exit by itself, because the daemon may already have sent it another job.
+    const staysConnected = this.socket?.writable && (!isSpent || current.isShared);
+    if (staysConnected || this.jobs.size > 0) return this.send({ type: 'idle', isSpent });
     this.socket?.removeAllListeners('close');
     // Flush the `end` message to the daemon before exiting.
     if (this.socket) this.socket.end(() => process.exit(0));

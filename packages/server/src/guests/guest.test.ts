@@ -1,6 +1,7 @@
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { membersPath } from '../cluster/members-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
@@ -9,6 +10,7 @@ import { dataPaths } from '../host/paths.ts';
 import { testTask } from '../node/testing/services.ts';
 import { createStorageManager } from '../storage/core/configured-storages.ts';
 import { UndoTable } from '../tasks/undo.ts';
+import { waitUntil } from '../util/wait-until.ts';
 import { settleBaseUndo, settleCopyUndo } from './core/copy/undo-names.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { guestOwner, registerGuest } from './core/guest-store.ts';
@@ -130,6 +132,28 @@ test('starts no more guests once the node has begun to shut down', async () => {
     { ...task, progress: ignore, rollBack: async () => {} },
   );
   expect(attempts).toBe(1);
+});
+
+test('starts containers of one order side by side, and alone those that others may rely on', async () => {
+  const configs = ['', '', '', 'hookscript: local:snippets/a\n', '', '', 'startup: order=1\n'];
+  for (const [index, text] of configs.entries())
+    await registerGuest(services.store, 'lxc', 'test1', 100 + index, `onboot: 1\n${text}`, 'test');
+  const starting = new Set<number>();
+  const seen: string[] = [];
+  const beforeStart = async (vmid: number) => {
+    seen.push([...starting.add(vmid)].join());
+    // These starts end only after the next one has begun.
+    if ([100, 101, 104].includes(vmid))
+      await waitUntil(() => seen.at(-1)?.endsWith(String(vmid + 1)), { intervalMs: 1 });
+    await sleep(20);
+    starting.delete(vmid);
+    throw new Error('not started');
+  };
+  const branch = { ...task, progress: ignore, rollBack: async () => {} };
+  const options = { only: undefined, force: true, maxAtOnce: 2 };
+  await startInOrder({ ...services, beforeStart }, options, { ...branch, branch: () => branch });
+  expect(seen).toEqual(['106', '100', '100,101', '101,102', '103', '104', '104,105']);
+  expect(starting.size).toBe(0);
 });
 
 test.each([

@@ -25,6 +25,8 @@ interface OrderedGuest {
   /** Delay after starting the guest, in seconds. `down` is the guest's shutdown timeout in seconds. */
   readonly up: number;
   readonly down: number | undefined;
+  /** True if the guest may start at the same time as others. */
+  readonly mayOverlap: boolean;
 }
 
 /** Parses a `startup` value such as `order=1,up=30,down=60`. A bare number sets only the order. */
@@ -83,6 +85,8 @@ export interface BulkStart {
   readonly only: ReadonlySet<number> | undefined;
   /** Also start guests that do not have `onboot` set. */
   readonly force: boolean;
+  /** Maximum number of containers with the same order that start at the same time. Defaults to 1. */
+  readonly maxAtOnce?: number;
   /** Returns true if the remaining guests must stay stopped, because nothing would shut them down. */
   readonly hasShutdownBegun?: () => boolean;
 }
@@ -102,58 +106,101 @@ export async function startInOrder(
   ).filter(({ vmid }) => (options.force && options.only) || !hasStandbyMark(services.store, vmid));
   const waitForCeph = cephWaiter(services, task, options.hasShutdownBegun);
   const started: OrderedGuest[] = [];
-  for (const [done, guest] of wanted.entries()) {
-    if (started.some(({ order }) => order < guest.order))
-      await waitForStartedServices(
-        services,
-        started.splice(0).map(({ vmid }) => vmid),
-        task,
-        options.hasShutdownBegun,
-      );
-    const { label, lifecycle } = guestDrivers[guest.type];
-    if (!lifecycle.isRunning(services.paths, guest.vmid) && !haGuests(services.store).has(guest.vmid))
-      await waitForCeph(guest.vmid);
-    task.signal.throwIfAborted();
-    if (options.hasShutdownBegun?.())
-      return task.warn(msg`[guest.bulkStartEnded] The node is shutting down, so no more guests are started`);
-    task.progress(done / wanted.length, msg`[guest.named] ${label} ${guest.vmid}`);
-    if (lifecycle.isRunning(services.paths, guest.vmid)) continue;
-    // A frozen guest would run without the guard, and HA would refuse to stop it.
-    if (isFrozenByDisarm(services.store, guest.vmid)) {
-      task.warn(
-        msg`[guest.frozenByHa] ${label} ${guest.vmid} was not started, because it is under HA and HA is disarmed. Arm it with 'ha-manager crm-command arm-ha'`,
-      );
-      continue;
-    }
-    // HA starts its guests itself once it has confirmed that no other node runs them.
-    if (haGuests(services.store).has(guest.vmid)) {
-      const command = `${guest.type === 'lxc' ? 'pct' : 'qm'} start ${guest.vmid}`;
-      if (options.force)
-        task.warn(
-          msg`[guest.leftToHa] ${label} ${guest.vmid} was not started, because it is under HA. Use '${command}'`,
+  const starting = new Set<Promise<void>>();
+  const maxAtOnce = task.branch ? (options.maxAtOnce ?? 1) : 1;
+  try {
+    for (const [done, guest] of wanted.entries()) {
+      const previous = wanted[done - 1];
+      const overlaps = guest.mayOverlap && previous?.mayOverlap && previous.order === guest.order;
+      while (starting.size >= (overlaps ? maxAtOnce : 1)) await Promise.race(starting);
+      if (started.some(({ order }) => order < guest.order))
+        await waitForStartedServices(
+          services,
+          started.splice(0).map(({ vmid }) => vmid),
+          task,
+          options.hasShutdownBegun,
         );
-      continue;
+      const { label, lifecycle } = guestDrivers[guest.type];
+      if (!lifecycle.isRunning(services.paths, guest.vmid) && !haGuests(services.store).has(guest.vmid))
+        await waitForCeph(guest.vmid);
+      task.signal.throwIfAborted();
+      if (options.hasShutdownBegun?.())
+        return task.warn(
+          msg`[guest.bulkStartEnded] The node is shutting down, so no more guests are started`,
+        );
+      task.progress(done / wanted.length, msg`[guest.named] ${label} ${guest.vmid}`);
+      if (isSkipped(services, guest, options, task)) continue;
+      const delaySeconds = done < wanted.length - 1 ? guest.up : 0;
+      const start = startOne(services, guest, options, task.branch?.() ?? task).then(async (hasStarted) => {
+        if (hasStarted) started.push(guest);
+        if (hasStarted && delaySeconds > 0)
+          await sleep(delaySeconds * 1000, undefined, { signal: task.signal });
+        starting.delete(start);
+      });
+      // A start that rejects stays in the set, so the next wait reports it.
+      start.catch(() => {});
+      starting.add(start);
     }
-    const hold = options.force ? undefined : services.startHold?.(guest.vmid);
-    if (hold !== undefined) {
-      task.log(msg`[guest.startHeld] ${label} ${guest.vmid} is not started yet, because ${hold}`);
-      continue;
+    await Promise.all(starting);
+  } finally {
+    await Promise.allSettled(starting);
+  }
+}
+
+/** Returns true if the guest is running or must not be started now, and logs the reason for the latter. */
+function isSkipped(
+  services: GuestServices,
+  guest: OrderedGuest,
+  options: BulkStart,
+  task: TaskContext,
+): boolean {
+  const { label, lifecycle } = guestDrivers[guest.type];
+  if (lifecycle.isRunning(services.paths, guest.vmid)) return true;
+  // A frozen guest would run without the guard, and HA would refuse to stop it.
+  if (isFrozenByDisarm(services.store, guest.vmid)) {
+    task.warn(
+      msg`[guest.frozenByHa] ${label} ${guest.vmid} was not started, because it is under HA and HA is disarmed. Arm it with 'ha-manager crm-command arm-ha'`,
+    );
+    return true;
+  }
+  // HA starts its guests itself once it has confirmed that no other node runs them.
+  if (haGuests(services.store).has(guest.vmid)) {
+    const command = `${guest.type === 'lxc' ? 'pct' : 'qm'} start ${guest.vmid}`;
+    if (options.force)
+      task.warn(
+        msg`[guest.leftToHa] ${label} ${guest.vmid} was not started, because it is under HA. Use '${command}'`,
+      );
+    return true;
+  }
+  const hold = options.force ? undefined : services.startHold?.(guest.vmid);
+  if (hold !== undefined) {
+    task.log(msg`[guest.startHeld] ${label} ${guest.vmid} is not started yet, because ${hold}`);
+    return true;
+  }
+  return false;
+}
+
+/** Returns false if the start has failed, which is reported as a warning. */
+async function startOne(
+  services: GuestServices,
+  guest: OrderedGuest,
+  options: BulkStart,
+  task: TaskContext,
+): Promise<boolean> {
+  const { label, lifecycle } = guestDrivers[guest.type];
+  try {
+    await withLockedGuest(services, guest, task, (locked) => locked.start());
+    task.keep();
+    task.log(msg`[guest.startedInBulk] started ${label} ${guest.vmid}`);
+    return true;
+  } catch (error) {
+    task.warn(msg`[guest.notStartedInBulk] ${label} ${guest.vmid} failed to start: ${textOf(error)}`);
+    await task.rollBack();
+    if (!options.force && !task.signal.aborted && !lifecycle.isRunning(services.paths, guest.vmid)) {
+      const reason = msg`[health.bootStartFailed] The start at boot failed: ${textOf(error)}. Remove the cause and start the guest, or turn off 'Start at boot'`;
+      recordOutage(services, guest.vmid, reason, { isOnboot: true });
     }
-    try {
-      await withLockedGuest(services, guest, task, (locked) => locked.start());
-      task.keep();
-      started.push(guest);
-      task.log(msg`[guest.startedInBulk] started ${label} ${guest.vmid}`);
-      if (guest.up > 0 && done < wanted.length - 1)
-        await sleep(guest.up * 1000, undefined, { signal: task.signal });
-    } catch (error) {
-      task.warn(msg`[guest.notStartedInBulk] ${label} ${guest.vmid} failed to start: ${textOf(error)}`);
-      await task.rollBack();
-      if (!options.force && !task.signal.aborted && !lifecycle.isRunning(services.paths, guest.vmid)) {
-        const reason = msg`[health.bootStartFailed] The start at boot failed: ${textOf(error)}. Remove the cause and start the guest, or turn off 'Start at boot'`;
-        recordOutage(services, guest.vmid, reason, { isOnboot: true });
-      }
-    }
+    return false;
   }
 }
 
@@ -164,6 +211,8 @@ export interface BulkStop {
   readonly forceStop: boolean;
   /** Makes `timeout` the total, which overrides the order, `max_workers` and longer timeouts of the guests. */
   readonly isAtOnce?: boolean;
+  /** Replaces the datacenter's option `max_workers`. */
+  readonly maxAtOnce?: number | undefined;
   /** Guests that HA would start again. They are skipped with a warning. */
   readonly keptByHa: ReadonlySet<number>;
 }
@@ -187,7 +236,9 @@ export async function stopInOrder(
     timeout: Math.min(down, Math.max(0, Math.ceil((deadline - performance.now()) / 1000))),
     forceStop: options.forceStop,
   });
-  const maxWorkers = options.isAtOnce ? undefined : datacenterOption(services.store, 'max_workers');
+  const maxWorkers = options.isAtOnce
+    ? undefined
+    : (options.maxAtOnce ?? datacenterOption(services.store, 'max_workers'));
   for (const group of options.isAtOnce ? [guests] : groups.values()) {
     const stop = async ({ vmid, type, down }: OrderedGuest): Promise<void> => {
       const { label } = guestDrivers[type];
@@ -243,8 +294,11 @@ function guestsInOrder(
     if (vmid === undefined || type === undefined || (only && !only.has(vmid))) continue;
     try {
       const { properties } = parseConfigFile(doc.text, doc.path);
+      const startup = parseStartup(properties.startup);
+      // Later guests may rely on a delay, on a hook script, or on an application, whose start waits until it listens.
+      const isAwaited = startup.up > 0 || properties.hookscript !== undefined || 'oci-config' in properties;
       if (properties.template !== '1' && wanted(properties))
-        found.push({ vmid, type, ...parseStartup(properties.startup) });
+        found.push({ vmid, type, ...startup, mayOverlap: type === 'lxc' && !isAwaited });
     } catch (error) {
       task.warn(textOf(error));
     }

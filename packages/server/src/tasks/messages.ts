@@ -9,6 +9,8 @@ export interface Job {
   readonly user: string;
   /** The action of the request that has started the task. */
   readonly action?: Action | undefined;
+  /** True if the worker can get further jobs while it runs this one. See shared-workers.ts. */
+  readonly isShared?: boolean;
 }
 
 /** A task log line as sent to clients. `n` starts at 1. */
@@ -21,14 +23,20 @@ export interface LogLine {
 export type ToWorker =
   | { readonly type: 'job'; readonly job: Job }
   /** Stops the task and rolls back its changes. */
-  | { readonly type: 'stop' };
+  | { readonly type: 'stop'; readonly upid: string };
 
 export type ToDaemon =
   /**
    * First message on a connection. `upid` is set if the worker is running a task, which happens after a
-   * daemon restart.
+   * daemon restart. A shared worker lists its remaining tasks in `otherUpids`.
    */
-  | { readonly type: 'hello'; readonly pid: number; readonly pstart: number; readonly upid?: string }
+  | {
+      readonly type: 'hello';
+      readonly pid: number;
+      readonly pstart: number;
+      readonly upid?: string | undefined;
+      readonly otherUpids?: readonly string[];
+    }
   | { readonly type: 'log'; readonly upid: string; readonly line: LogLine }
   | {
       readonly type: 'progress';
@@ -39,9 +47,10 @@ export type ToDaemon =
     }
   | { readonly type: 'end'; readonly upid: string }
   /**
-   * The task succeeded. The worker waits for another task and exits when the daemon closes the connection.
+   * The worker is done with one task. It exits when it has no task and the daemon closes the connection. With `isSpent`,
+   * it must get no further task.
    */
-  | { readonly type: 'idle' };
+  | { readonly type: 'idle'; readonly isSpent?: boolean };
 
 /** Returns a data handler that calls `onMessage` for each complete line of a JSON Lines stream. */
 export function jsonLines<T>(onMessage: (message: T) => void): (chunk: Buffer) => void {

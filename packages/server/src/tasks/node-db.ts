@@ -275,6 +275,10 @@ export class NodeDb {
     });
   }
 
+  atomically(work: () => void): void {
+    this.db.transaction(work);
+  }
+
   clearUndos(upid: string, afterSeq = 0): void {
     this.sql<[string, number]>('DELETE FROM undos WHERE upid = ? AND seq > ?').run(upid, afterSeq);
   }

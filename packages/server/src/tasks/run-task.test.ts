@@ -157,3 +157,21 @@ test('ends with the reason why a parameter is invalid', async () => {
   });
   expect(db.task(upid)).toMatchObject({ status: 'the date is too late' });
 });
+
+test('keeps or rolls back the undos of one branch, and those of the others when the task fails', async () => {
+  const undone: string[] = [];
+  const undos = new UndoTable();
+  undos.on('test', async ({ what }) => void undone.push(String(what)));
+  const work = async (task: TaskContext) => {
+    const [kept, failed, open] = [task.branch?.(), task.branch?.(), task.branch?.()];
+    for (const step of [1, 2])
+      for (const [name, branch] of Object.entries({ kept, failed, open }))
+        branch?.undo('test', { what: `${name} ${step}` });
+    kept?.keep();
+    await failed?.rollBack();
+    throw new Error('failed');
+  };
+  const options = { db, logFolder: folder, undos, signal: new AbortController().signal, send() {} };
+  await runTask({ upid, method: 'qemu.start', params: {}, user: 'root@pam' }, work, options);
+  expect(undone).toEqual(['failed 2', 'failed 1', 'open 2', 'open 1']);
+});

@@ -7,6 +7,7 @@ import { reasonOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text, toSingleLine, withTexts } from '@ryokan/api/text.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { hideCredentialsIn } from '../util/url-credentials.ts';
+import { branchUndos } from './branch-undos.ts';
 import { withCurrentTask } from './current-task.ts';
 import type { Job, ToDaemon } from './messages.ts';
 import type { NodeDb } from './node-db.ts';
@@ -89,6 +90,10 @@ export async function runTask(
     amendUndo: (name, args) => db.amendUndos(upid, { name, args }),
     ...undosAfter(0),
     nested: () => ({ ...context, ...undosAfter(db.newestUndo(upid)?.seq ?? 0) }),
+    branch() {
+      const { nested: _nested, amendUndo: _amendUndo, ...shared } = context;
+      return { ...shared, ...branchUndos(db, undos, upid, log) };
+    },
   };
   let status: AnyText;
   let succeeded = false;

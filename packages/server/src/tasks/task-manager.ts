@@ -19,6 +19,7 @@ import type { LogLine, ToDaemon } from './messages.ts';
 import { inlinePrefix, type NodeDb } from './node-db.ts';
 import { killProcessGroup } from './process-group.ts';
 import { interrupted, taskError, workerEnded } from './run-task.ts';
+import { sharesWorker } from './shared-workers.ts';
 import { TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import { trimTasks } from './task-retention.ts';
 import type { TaskFilter, TaskRow, Tasks, TaskUser } from './tasks.ts';
@@ -48,6 +49,8 @@ interface RunningTask {
   /** Stops the task. Set only for inline tasks. */
   readonly stop?: (status: AnyText) => void;
   readonly waiters: ((row: TaskRow) => void)[];
+  /** Set if the task must stop as soon as its worker has reconnected. */
+  isStopDue?: true;
 }
 
 /** The index is trimmed each time this many tasks have ended. */
@@ -138,10 +141,8 @@ export class TaskManager implements Tasks {
       typeof taskUser === 'string' ? [taskUser, taskUser] : ['root@pam', taskUser.startedBy];
     const { worker, row } = await this.prepare(type, id, listedUser, method.id, undo);
     this.running.set(row.upid, { row, worker, waiters: [] });
-    worker.send({
-      type: 'job',
-      job: { upid: row.upid, method: method.id, params: values, user, action: currentAction() },
-    });
+    const job = { upid: row.upid, method: method.id, params: values, user, action: currentAction() };
+    worker.send({ type: 'job', job: { ...job, isShared: sharesWorker(type) } });
     this.options.onTask(row);
     return row.upid;
   }
@@ -159,12 +160,12 @@ export class TaskManager implements Tasks {
   ): Promise<{ worker: Worker; row: TaskRow }> {
     let worker: Worker | undefined;
     try {
-      worker = await this.pool.take();
+      worker = await (sharesWorker(type) ? this.pool.takeShared() : this.pool.take());
       const row = this.register(type, id, user, worker, method);
       for (const record of undo) this.options.db.addUndo(row.upid, this.options.undos.withGuestUid(record));
       return { worker, row };
     } catch (error) {
-      worker?.dismiss();
+      if (worker) this.pool.release(worker, true);
       await this.rollBack(undo);
       throw error;
     }
@@ -238,8 +239,9 @@ export class TaskManager implements Tasks {
     const task = this.running.get(upid);
     if (!task || skipInDryRun(`stops the task ${upid}`)) return;
     if (task.stop) task.stop(interrupted);
-    else if (task.worker) task.worker.send({ type: 'stop' });
-    // The worker has not reconnected yet after a daemon restart.
+    else if (task.worker) task.worker.send({ type: 'stop', upid });
+    // The worker has not reconnected yet after a daemon restart. A signal would stop all of its tasks.
+    else if (sharesWorker(task.row.type)) task.isStopDue = true;
     else if (isAlive(task.row.pid, task.row.pstart)) process.kill(task.row.pid, 'SIGTERM');
   }
 
@@ -315,13 +317,15 @@ export class TaskManager implements Tasks {
 
   private adopt(upid: string, worker: Worker): void {
     const task = this.running.get(upid);
-    if (task) task.worker = worker;
+    if (!task) return;
+    task.worker = worker;
+    if (task.isStopDue) worker.send({ type: 'stop', upid });
   }
 
   private async workerGone(worker: Worker): Promise<void> {
-    for (const task of this.running.values()) {
-      if (task.worker === worker) await this.finishDeadTask(task.row);
-    }
+    const tasks = [...this.running.values()].filter((task) => task.worker === worker);
+    // The undos of one guest must not wait for those of another.
+    await Promise.all(tasks.map(({ row }) => this.finishDeadTask(row)));
   }
 
   /**
@@ -333,7 +337,11 @@ export class TaskManager implements Tasks {
     if (unconnected().length === 0) return;
     setTimeout(() => this.inBackground(check()), reconnectTimeoutMs).unref();
     const check = async () => {
-      for (const { row } of unconnected()) if (!isAlive(row.pid, row.pstart)) await this.finishDeadTask(row);
+      for (const { row } of unconnected()) {
+        // A shared worker outlives a task that it has finished before it could reconnect.
+        const hasEnded = this.options.db.task(row.upid)?.endtime !== undefined;
+        if (hasEnded || !isAlive(row.pid, row.pstart)) await this.finishDeadTask(row);
+      }
       this.watchUnconnected();
     };
   }

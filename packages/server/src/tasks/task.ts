@@ -42,4 +42,6 @@ export interface TaskContext {
    * a task hold several temporary objects at once. The contexts form a stack: finish the newest one first.
    */
   nested?(): TaskContext;
+  /** Returns a context whose `keep` and `rollBack` affect only its own undo steps, for work that runs beside other work. */
+  branch?(): TaskContext;
 }

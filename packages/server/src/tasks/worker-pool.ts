@@ -15,6 +15,7 @@ import { launch } from '../host/process/launch.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { deadline } from '../util/deadline.ts';
 import { jsonLines, type ToDaemon, type ToWorker } from './messages.ts';
+import { SharedWorkers } from './shared-workers.ts';
 
 export interface Worker {
   readonly pid: number;
@@ -31,7 +32,7 @@ export interface WorkerPoolOptions {
   readonly log: Logger;
   /** Called for each message from a worker that runs a task, except `hello`. */
   readonly onMessage: (message: ToDaemon, worker: Worker) => void;
-  /** Called when the worker that runs `upid` reconnects after a daemon restart. */
+  /** Called for each task of a worker that reconnects after a daemon restart. */
   readonly onAdopted: (upid: string, worker: Worker) => void;
   /** How long a task waits for a worker. Defaults to 2 minutes. */
   readonly workerTimeoutMs?: number;
@@ -85,6 +86,7 @@ export class WorkerPool {
   /** All connected workers, including idle ones. */
   private readonly connected = new Set<Worker>();
   private readonly waiting: ((worker: Worker) => void)[] = [];
+  private readonly shared = new SharedWorkers(() => this.take());
   private starting = 0;
   private lastReuse = Number.NEGATIVE_INFINITY;
   /** Set while the start of a new spare is postponed. */
@@ -123,6 +125,18 @@ export class WorkerPool {
       this.waiting.push(waiter);
       this.refill();
     });
+  }
+
+  /** Like `take`, but the worker may also run the tasks of other callers of this method. */
+  takeShared(): Promise<Worker> {
+    return this.shared.take();
+  }
+
+  /** Ends the use of a worker for one task. A spent worker exits after its last task. */
+  release(worker: Worker, isSpent: boolean): void {
+    const state = this.shared.release(worker, isSpent);
+    if (state === 'spent') worker.dismiss();
+    else if (state === 'idle') this.handleIdle(worker);
   }
 
   close(): void {
@@ -193,7 +207,7 @@ export class WorkerPool {
         guarded('a message of a worker', (message) => {
           if (message.type === 'hello') {
             worker = this.handleHello(socket, message);
-          } else if (worker && message.type === 'idle') this.handleIdle(worker);
+          } else if (worker && message.type === 'idle') this.release(worker, message.isSpent === true);
           else if (worker) this.options.onMessage(message, worker);
         }),
       ),
@@ -201,6 +215,7 @@ export class WorkerPool {
     socket.on('close', () => {
       if (!worker) return;
       this.connected.delete(worker);
+      this.shared.forget(worker);
       const spare = this.idle.indexOf(worker);
       if (spare >= 0) this.idle.splice(spare, 1);
       else this.options.onGone(worker);
@@ -251,7 +266,9 @@ export class WorkerPool {
     this.connected.add(worker);
     if (this.pendingPids.delete(hello.pid)) this.starting--;
     if (hello.upid !== undefined) {
-      this.options.onAdopted(hello.upid, worker);
+      const upids = [hello.upid, ...(hello.otherUpids ?? [])];
+      this.shared.adopt(worker, upids.length);
+      for (const upid of upids) this.options.onAdopted(upid, worker);
       return worker;
     }
     const waiter = this.waiting.shift();

@@ -314,7 +314,9 @@ export const nodeVncwebsocket = defineMethod({
 const bulkParams = {
   node: Node(),
   vms: Optional(Format('pve-vmid-list', { description: 'Only guests with these VMIDs.' })),
-  'max-workers': Optional(Type.Integer({ minimum: 1, maximum: 64 })),
+  'max-workers': Optional(
+    Type.Integer({ minimum: 1, maximum: 64, description: 'Maximum number of guests at the same time.' }),
+  ),
 };
 
 export const nodeStartall = defineMethod({

@@ -67,6 +67,27 @@ test.each(['start', 'stop', 'restart', 'backup', 'remove --yes'])(
   },
 );
 
+test.each([
+  ['together if they have no start order', {}, [2, 2]],
+  ['in turn if their start orders differ', { startup: 'up=3,order=2' }, [1, 2]],
+  ['in turn if one has a hook script', { hookscript: 'local:snippets/a' }, [1, 2]],
+])('ryokan start handles two guests %s', async (_name, config, requestsBeforeEachWait) => {
+  const upid = 'UPID:pve1:1:1:1:qmstart:102:root@pam:';
+  const task = `/nodes/pve1/tasks/${encodeURIComponent(upid)}`;
+  const seen: number[] = [];
+  const { code } = await run('ryokan start 102 103', {
+    '/nodes/pve1/qemu/102/config': config,
+    '/nodes/pve1/qemu/102/status/start': upid,
+    '/nodes/pve2/lxc/103/status/start': upid,
+    [`${task}/log`]: [],
+    [`${task}/status`]: (changes: string[]) => {
+      seen.push(changes.length);
+      return { status: 'stopped', exitstatus: 'OK' };
+    },
+  });
+  expect([code, seen]).toEqual([0, requestsBeforeEachWait]);
+});
+
 test('waits until HA has stopped a guest, and sends HA a start even if the guest is running', async () => {
   const path = '/nodes/pve1/qemu/100/status/current';
   const responses = { [path]: { status: 'running', ha: { managed: 1 } } };

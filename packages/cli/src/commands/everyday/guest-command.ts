@@ -84,8 +84,17 @@ export async function runTask(
   params: ParamValues = {},
   { alwaysWaits = false } = {},
 ): Promise<number> {
-  const { system, output, rawOptions } = session;
   const { data } = await session.api.call(verb, path, params);
+  return finishTask(session, data, { alwaysWaits });
+}
+
+/** The second half of `runTask`. `data` is the response to the request. */
+export async function finishTask(
+  session: Session,
+  data: unknown,
+  { alwaysWaits = false } = {},
+): Promise<number> {
+  const { system, output, rawOptions } = session;
   if (upidNode(data) === undefined) return exitCode.ok;
   if (rawOptions.detach !== '1' || alwaysWaits)
     return followAndReport(session, String(data), output.quiet ? () => {} : system.err);

@@ -8,6 +8,7 @@ import { serviceHelp, serviceOf, serviceParam, stackPath } from '../stacks/servi
 import { type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 import {
   currentStatus,
+  finishTask,
   forEachGuest,
   type GuestStatus,
   guestHelp,
@@ -18,6 +19,7 @@ import {
   runTask,
   waitForHa,
 } from './guest-command.ts';
+import { type Finish, forGuestsSideBySide } from './side-by-side.ts';
 
 const progress = {
   start: 'Starting',
@@ -29,21 +31,27 @@ const progress = {
 
 const results = { start: 'running', reboot: 'running', shutdown: 'stopped', stop: 'stopped' } as const;
 
-async function power(
+/** Sends the request. The progress is printed with the task's log, so that the lines of a guest stay together. */
+async function request(
   session: Session,
   guest: GuestRow,
   { ha }: GuestStatus,
   action: keyof typeof progress,
   params: ParamValues = {},
-): Promise<number> {
-  note(session, `${progress[action]} ${guestLabel(guest)}`);
-  if (ha?.managed && action === 'shutdown')
-    note(session, 'HA powers it off if it does not shut down in time.');
-  const code = await runTask(session, 'POST', `${guestPath(guest)}/status/${action}`, params);
-  const isFiled = code === exitCode.ok && ha?.managed && session.rawOptions.detach !== '1';
-  if (isFiled && action !== 'resume') await waitForHa(session, guest, results[action]);
-  return code;
+): Promise<Finish> {
+  const { data } = await session.api.call('POST', `${guestPath(guest)}/status/${action}`, params);
+  return async () => {
+    note(session, `${progress[action]} ${guestLabel(guest)}`);
+    if (ha?.managed && action === 'shutdown')
+      note(session, 'HA powers it off if it does not shut down in time.');
+    const code = await finishTask(session, data);
+    const isFiled = code === exitCode.ok && ha?.managed && session.rawOptions.detach !== '1';
+    if (isFiled && action !== 'resume') await waitForHa(session, guest, results[action]);
+    return code;
+  };
 }
+
+const power = async (...args: Parameters<typeof request>): Promise<number> => (await request(...args))();
 
 function unchanged(session: Session, guest: GuestRow, { status }: GuestStatus): number {
   note(session, `${guestLabel(guest)} is already ${status}`);
@@ -63,46 +71,51 @@ const timeoutOf = ({ timeout }: ParamValues): ParamValues => (timeout === undefi
 
 const start: LocalCommand = {
   spec: guestSpec('start', 'several'),
-  description: 'Starts or resumes guests.',
+  description: 'Starts or resumes guests. Those with the same start order start at the same time.',
   paramHelp: guestHelp,
   run: async (session, parsed) =>
-    forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
+    forGuestsSideBySide(session, await namedGuests(session, parsed), async (guest) => {
       const status = await currentStatus(session, guest);
       // A backup of a stopped VM also runs QEMU in the state `prelaunch`, and must not be resumed.
-      if (status.qmpstatus === 'prelaunch' && status.lock) return power(session, guest, status, 'start');
+      if (status.qmpstatus === 'prelaunch' && status.lock) return request(session, guest, status, 'start');
       // QEMU outlives the guest until the backup has read the disks.
       if (status.qmpstatus === 'shutdown' && status.lock === 'backup')
         throw new ApiError(
           409,
           `${guestLabel(guest)} has powered off during its backup. Start it when the backup has ended`,
         );
-      if (status.status === 'running' && isPaused(status)) return power(session, guest, status, 'resume');
+      if (status.status === 'running' && isPaused(status)) return request(session, guest, status, 'resume');
       // HA may be about to stop a running guest, and must still get the request.
       const isNeeded = status.status === 'stopped' || status.ha?.managed;
-      return isNeeded ? power(session, guest, status, 'start') : unchanged(session, guest, status);
+      return isNeeded
+        ? request(session, guest, status, 'start')
+        : async () => unchanged(session, guest, status);
     }),
 };
 
 const stop: LocalCommand = {
   spec: guestSpec('stop', 'several', { ...timeout, force: { type: 'boolean' } }),
-  description: 'Shuts down guests cleanly.',
+  description: 'Shuts down guests cleanly. Those with the same start order shut down at the same time.',
   paramHelp: {
     ...guestHelp,
     ...timeoutHelp,
     force: { description: 'Power off immediately. The guest loses unsaved data.' },
   },
   run: async (session, parsed) =>
-    forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
+    forGuestsSideBySide(session, await namedGuests(session, parsed), async (guest) => {
       const status = await currentStatus(session, guest);
       if (singleParam(parsed, 'force') === '1')
-        return power(session, guest, status, 'stop', { 'overrule-shutdown': '1' });
+        return request(session, guest, status, 'stop', { 'overrule-shutdown': '1' });
       // HA may be about to start a stopped guest, and must still get the request.
       if (status.status === 'stopped' && !status.ha?.managed && !(await hasRestartPolicy(session, guest)))
-        return unchanged(session, guest, status);
-      const code = await power(session, guest, status, 'shutdown', timeoutOf(parsed.params));
-      if (code === exitCode.refused)
-        note(session, `If the guest ignores the request, power it off: ryokan stop ${guest.vmid} --force`);
-      return code;
+        return async () => unchanged(session, guest, status);
+      const finish = await request(session, guest, status, 'shutdown', timeoutOf(parsed.params));
+      return async () => {
+        const code = await finish();
+        if (code === exitCode.refused)
+          note(session, `If the guest ignores the request, power it off: ryokan stop ${guest.vmid} --force`);
+        return code;
+      };
     }),
 };
 

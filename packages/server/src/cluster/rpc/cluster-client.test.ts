@@ -67,3 +67,9 @@ test('stops waiting at once for a task that the node does not know', async () =>
   await expect(clientOf(transport).waitForTask(upid)).rejects.toThrow('upid: no such task');
   expect(transport).toHaveBeenCalledOnce();
 });
+
+test('notices the end of a short task long before the polling interval has passed', async () => {
+  const states = [{ status: 'running' }, { status: 'running' }, { status: 'stopped', exitstatus: 'OK' }];
+  const client = new ClusterClient({ transport: async () => states.shift(), pollMs: 600_000 });
+  expect(await client.waitForTaskEnd('pve1', 'UPID:1')).toMatchObject({ outcome: 'ok' });
+});

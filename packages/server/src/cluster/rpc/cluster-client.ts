@@ -6,6 +6,7 @@ import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid, type TaskOutcome, taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, Text, textIn } from '@ryokan/api/text.ts';
+import { backoffMs } from '../../util/backoff.ts';
 import { callOwnNode } from './local-call.ts';
 import { type CallServices, callNode, type NodeCall } from './node-calls.ts';
 
@@ -16,7 +17,7 @@ interface ClientOptions {
   readonly user?: string;
   /** How long `get` and the wait for a task tolerate consecutive failures. Default: 60. */
   readonly retrySeconds?: number;
-  /** Interval between two polls of a task. Default: `pollSeconds`. */
+  /** Longest interval between two polls of a task. Default: `pollSeconds`. */
   readonly pollMs?: number;
   readonly signal?: AbortSignal;
   /** Replaces the timer. Rejects if the caller must give up. */
@@ -31,6 +32,8 @@ interface TaskEnd {
 
 export const pollSeconds = 2;
 const minRetryMs = 500;
+/** Many tasks end within a tenth of a second. With this growth, the end of a task is noticed at most a quarter late. */
+const taskPolls = { firstMs: 25, factor: 1.25 };
 const warningPrefix = 'WARN: ';
 
 export const transportOf =
@@ -100,7 +103,8 @@ export class ClusterClient {
 
   /** Rejects only if the outcome cannot be determined. The task may then still be running. */
   async waitForTaskEnd(node: string, upid: string): Promise<TaskEnd> {
-    for (; ; await this.pause()) {
+    const policy = { ...taskPolls, maxMs: this.pollMs };
+    for (let pauses = 0; ; await this.pause(backoffMs(policy, pauses++))) {
       const end = await this.taskEnd(node, upid);
       if (end) return end;
     }

@@ -76,3 +76,15 @@ it('keeps volumes active while the daemon attaches a disk to their guest', async
   await manager.releaseVolumes(200);
   expect(released).toEqual([200]);
 });
+
+it('keeps the claim of another task in the same worker', async () => {
+  let task = 'first';
+  const locks = { with: <T>(_name: string, work: () => Promise<T>) => work(), holder: () => undefined };
+  const claims = new VolumeClaims(folder, locks, true, () => task);
+  await claims.claim(100);
+  task = 'second';
+  await claims.claim(100);
+  expect(await claims.dropAll()).toEqual([100]);
+  await claims.unlessClaimed(100, async () => void released.push(100));
+  expect(released).toEqual([]);
+});

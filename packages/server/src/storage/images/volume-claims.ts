@@ -1,7 +1,7 @@
 /**
  * Records which tasks on this node use the volumes of which guest. A task prepares a volume some time before
  * a program opens it, and the claim keeps other processes from deactivating the volume in between. A claim is
- * a file named `VMID.PID.STARTTIME`, and is void once its process has exited.
+ * a file named `VMID.PID.STARTTIME.SERIAL`, and is void once its process has exited.
  */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,30 +14,38 @@ import { guestLockName } from '../../tasks/locks.ts';
 const lockTimeoutMs = 180_000;
 
 export class VolumeClaims {
-  private readonly own = new Set<number>();
+  /** The files of this process's claims, by task and VMID. */
+  private readonly own = new Map<string, Map<number, string>>();
+  private serial = 0;
 
   constructor(
     private readonly folder: string,
     private readonly locks: Pick<Locks, 'with' | 'holder'>,
     /** False for the daemon, whose claims would never end. Its hold on the guest lock counts as a claim. */
     private readonly runsTasks: boolean,
+    /** Returns the UPID of the calling task, because a worker can run several. */
+    private readonly task: () => string = () => '',
   ) {}
 
   /** Claims the volumes of a guest until `dropAll` is called. Waits for a release that is in progress. */
   async claim(vmid: number): Promise<void> {
     if (!this.runsTasks) return this.locked(vmid, async () => {});
-    if (this.own.has(vmid)) return;
+    const claims = this.own.getOrInsert(this.task(), new Map());
+    if (claims.has(vmid)) return;
     await ensureDir(this.folder);
-    await this.locked(vmid, () => writeFile(this.ownFile(vmid), ''));
-    this.own.add(vmid);
+    await this.locked(vmid, async () => {
+      const file = claims.get(vmid) ?? this.newFile(vmid);
+      await writeFile(file, '');
+      claims.set(vmid, file);
+    });
   }
 
-  /** Drops the claims of this process and returns their VMIDs. */
+  /** Drops the claims of the calling task and returns their VMIDs. */
   async dropAll(): Promise<number[]> {
-    const vmids = [...this.own];
-    this.own.clear();
-    for (const vmid of vmids) await rm(this.ownFile(vmid), { force: true });
-    return vmids;
+    const claims = this.own.get(this.task()) ?? new Map<number, string>();
+    this.own.delete(this.task());
+    for (const file of claims.values()) await rm(file, { force: true });
+    return [...claims.keys()];
   }
 
   /** Runs `release` unless a task or the daemon has claimed the volumes of the guest. */
@@ -60,7 +68,8 @@ export class VolumeClaims {
     return this.locks.with(`volumes-${vmid}`, work, { timeout: lockTimeoutMs });
   }
 
-  private ownFile(vmid: number): string {
-    return join(this.folder, `${vmid}.${process.pid}.${processStat(process.pid)?.startTime ?? 0}`);
+  private newFile(vmid: number): string {
+    const startTime = processStat(process.pid)?.startTime ?? 0;
+    return join(this.folder, `${vmid}.${process.pid}.${startTime}.${++this.serial}`);
   }
 }

@@ -1,5 +1,6 @@
 /** Node-wide tasks. The query handlers are in nodes.ts, which only the daemon loads. */
 
+import { availableParallelism } from 'node:os';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { nodeNetworkApply, nodeNetworkPin } from '@ryokan/api/methods/network/node-network-trial.ts';
 import {
@@ -39,7 +40,9 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     run: (params, task) => {
       const hasShutdownBegun = detectShutdown(services.paths);
       const force = params.force === true;
-      return startInOrder(services, { only: vmids(params.vms), force, hasShutdownBegun }, task);
+      // A start spends about half of its time waiting for the kernel and for other programs.
+      const maxAtOnce = params['max-workers'] ?? Math.min(8, 2 * availableParallelism());
+      return startInOrder(services, { only: vmids(params.vms), force, maxAtOnce, hasShutdownBegun }, task);
     },
   });
   table.onTask(nodeStopall, {
@@ -47,7 +50,8 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     run: (params, task) => {
       const { timeout = 180, 'force-stop': forceStop = true, 'at-once': isAtOnce = false } = params;
       const keptByHa = guestsKeptRunning(services);
-      return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop, keptByHa, isAtOnce }, task);
+      const limits = { timeout, forceStop, isAtOnce, maxAtOnce: params['max-workers'] };
+      return stopInOrder(services, { only: vmids(params.vms), keptByHa, ...limits }, task);
     },
   });
   table.onTask(nodeRecoverGuests, {
