@@ -51,4 +51,10 @@ export const corrections: Readonly<Record<string, string>> = {
         'A job never ran on a node that was off at its time.',
       ]),
   ),
+  ...Object.fromEntries(
+    ['POST /storage', 'PUT /storage/{storage}'].map((operation) => [
+      `${operation}: krbd has the default undefined now, not false`,
+      "With librbd, each VM held a key that opens the other guests' disks.",
+    ]),
+  ),
 };
