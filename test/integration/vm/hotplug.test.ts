@@ -312,6 +312,44 @@ test('if the guest ignores an unplug, leaves it pending with a reason and applie
   await stop(325);
 });
 
+test('removes a controller with its last device, so that the saved memory loads again', async () => {
+  await bootGuest(327, { scsihw: 'virtio-scsi-pci', ostype: 'l26', memory: 128 });
+  const controllers = async () =>
+    (await monitor(327, 'info qtree')).match(/(?<=id ")(?:scsihw0|xhci)/g)?.sort() ?? [];
+  const plugDisk = async (key: string) => {
+    await put(327, { [key]: 'local:1' });
+    await shellOf(327).waitForOutput('ls /sys/block', /\bsda\b/);
+  };
+  await plugDisk('scsi1');
+  await node.cli('qm', 'set', '327', '--scsi2', 'local:1', '--usb0', 'host=ffff:fffe');
+  await put(327, { delete: 'scsi1' });
+  expect(await controllers()).toEqual(['scsihw0', 'xhci']);
+  await node.cli('qm', 'set', '327', '--delete', 'scsi2,usb0');
+  expect(await controllers()).toEqual([]);
+
+  // A paused guest releases the disk, but not its controller.
+  await plugDisk('scsi1');
+  await admin.run('POST', qemu(327, '/status/suspend'));
+  await put(327, { delete: 'scsi1' });
+  const hibernate = () => admin.run('POST', qemu(327, '/status/suspend'), { todisk: 1 }, 120);
+  await expect(hibernate()).rejects.toThrow('still has the controller of a removed device');
+  await admin.run('POST', qemu(327, '/status/resume'));
+  await hibernate();
+  await admin.run('POST', qemu(327, '/status/start'), {}, 120);
+  expect(await monitor(327, 'info status')).toMatch(/running/);
+  await stop(327);
+}, 300_000);
+
+test("leaves a change of 'hotplug' pending only if it changes the devices", async () => {
+  await admin.run('POST', `${node.path}/qemu`, { vmid: 328, memory: 2048, numa: 1, hotplug: '0' });
+  await admin.run('POST', qemu(328, '/status/start'));
+  await put(328, { net0: 'virtio', hotplug: 'network' });
+  expect(await pendingKeys(328)).toEqual([]);
+  await put(328, { hotplug: 'network,memory' });
+  expect(await pendingKeys(328)).toEqual(['hotplug']);
+  await stop(328);
+});
+
 test('leaves no device behind when a hotplug fails', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 326, memory: 64, scsihw: 'virtio-scsi-single' });
   await admin.run('POST', qemu(326, '/status/start'));

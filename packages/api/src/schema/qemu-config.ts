@@ -110,7 +110,6 @@ const generalFields = {
       default: 'network,disk,usb',
       description: 'Hotplug: network, disk, cpu, memory, usb, cloudinit; 0: none, 1: the default.',
     }),
-    { immediate: true },
   ),
   lock: state(
     Enum(

@@ -29,7 +29,7 @@ import { changeDrive } from './drive.ts';
 import { createHotplugContext, type HotplugChange, type HotplugContext } from './live-guest.ts';
 import { changeBalloon, changeMemory } from './memory.ts';
 import { changeNetDevice } from './network.ts';
-import { changeAgent } from './options.ts';
+import { changeAgent, changeHotplug } from './options.ts';
 import { changeTablet, changeUsb } from './usb.ts';
 
 type Applier = (live: HotplugContext, change: HotplugChange) => Promise<HotplugOutcome> | HotplugOutcome;
@@ -37,6 +37,7 @@ type Applier = (live: HotplugContext, change: HotplugChange) => Promise<HotplugO
 const byKey: Readonly<Record<string, Applier>> = {
   agent: changeAgent,
   balloon: changeBalloon,
+  hotplug: changeHotplug,
   memory: changeMemory,
   vcpus: changeCpuCount,
   cpulimit: changeCpuLimits,
@@ -85,13 +86,14 @@ export async function hotplugPendingChanges(
 }
 
 /**
- * Returns the pending keys that can be hotplugged. Removals come first so that they free resources for
- * additions.
+ * Returns the pending keys that can be hotplugged. `hotplug` comes first, because it decides about the others.
+ * Removals follow, so that they free resources for additions.
  */
 function orderedPendingKeys(file: GuestConfigFile, keys: readonly string[]): string[] {
   const { properties, delete: removed } = file.pending;
   const due = [...new Set(keys)].filter((key) => applierOf(key) !== undefined);
-  return [...due.filter((key) => key in removed), ...due.filter((key) => key in properties)];
+  const ordered = [...due.filter((key) => key in removed), ...due.filter((key) => key in properties)];
+  return ordered.sort((a, b) => Number(b === 'hotplug') - Number(a === 'hotplug'));
 }
 
 /**

@@ -14,6 +14,7 @@ import { parseDrive } from '../drive-value.ts';
 import { resolveVolume } from '../lifecycle/start-host.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { changeMedium } from './cdrom.ts';
+import { removeControllerOf, removeIfSpare } from './controllers.ts';
 import { releaseVolume } from './drive-nodes.ts';
 import type { HotplugChange, HotplugContext } from './live-guest.ts';
 import { HotplugPlan } from './plan.ts';
@@ -97,22 +98,27 @@ async function plugDrive(live: HotplugContext, key: string, text: string): Promi
   const { qmp } = live;
   const reason = hotplugBlockingReason(live, describedDrive(live, key, text));
   if (reason !== undefined) return staysPending(reason);
-  const present = await deviceIds(qmp);
   // Clean up leftovers from an interrupted plug or unplug. According to the config, this key has no drive.
-  if (present.delete(key)) await releaseDevice(qmp, key);
+  if ((await deviceIds(qmp)).has(key)) await releaseDevice(qmp, key);
   await releaseVolume(qmp, key);
   const volume = await resolveVolume(live.services, key, text);
   if (volume?.keyId !== undefined) await addDiskKey(live.services, qmp, parseDrive(key, text).file);
   const described = describedDrive(live, key, text, volume ? { volumes: { [key]: volume } } : {});
-  if (hasSingleControllers(described.guest)) await removeController(live, described, present);
+  if (hasSingleControllers(described.guest)) await removeController(live, described);
+  else if (described.drive.bus === 'scsi') await removeIfSpare(qmp, 'scsihw0', live.properties);
   const plan = new HotplugPlan();
-  addDrive(described.guest, described.drive, present, plan);
+  addDrive(described.guest, described.drive, await deviceIds(qmp), plan);
   live.context.undo('guest.unplug', { vmid: live.vmid, key });
   await plan.apply(qmp, (line) => live.context.log(line));
   return 'done';
 }
 
-async function unplugDrive(live: HotplugContext, key: string, text: string): Promise<HotplugOutcome> {
+async function unplugDrive(
+  live: HotplugContext,
+  key: string,
+  text: string,
+  isReplaced = false,
+): Promise<HotplugOutcome> {
   const described = describedDrive(live, key, text);
   const reason = hotplugBlockingReason(live, described);
   if (reason !== undefined) return staysPending(reason);
@@ -121,27 +127,25 @@ async function unplugDrive(live: HotplugContext, key: string, text: string): Pro
       msg`[qemu.isBootDisk] the guest boots from it; to remove it now, first remove '${key}' from the option 'boot'`,
     );
   }
-  await removeDrive(live, described);
+  await removeDrive(live, described, isReplaced);
   return 'done';
 }
 
-/**
- * Unplugs a drive and removes its backend objects. It is not an error if the guest does not release the empty
- * controller. The guest may release it later, and the controller disappears anyway when the VM stops.
- */
-async function removeDrive(live: HotplugContext, described: DescribedDrive): Promise<void> {
-  const { key } = described.drive;
-  await releaseDevice(live.qmp, key);
-  if (described.drive.bus === 'virtio') await removeObject(live.qmp, iothreadId(described.drive));
-  else if (hasSingleControllers(described.guest)) {
-    await removeController(live, described).catch((error: unknown) => {
-      if (!(error instanceof RyokanError && error.code === 'state')) throw error;
-      live.context.log(
-        msg`[qemu.controllerRemains] ${key} was removed, but its controller could not be removed yet: ${error.message}`,
-      );
-    });
-  }
-  await releaseVolume(live.qmp, key);
+/** Unplugs a drive and removes its backend objects, and its controller unless another drive uses that or is about to. */
+async function removeDrive(
+  live: HotplugContext,
+  { guest, drive }: DescribedDrive,
+  isReplaced = false,
+): Promise<void> {
+  const { qmp } = live;
+  await releaseDevice(qmp, drive.key);
+  const controller = controllerOf(guest, drive);
+  if (controller !== undefined && (!isReplaced || hasSingleControllers(guest)))
+    await removeControllerOf(live, drive.key, controller);
+  // A controller that the guest has not released yet still uses the I/O thread.
+  if (controller === undefined || !(await deviceIds(qmp)).has(controller))
+    await removeObject(qmp, iothreadId(drive));
+  await releaseVolume(qmp, drive.key);
 }
 
 /**
@@ -149,15 +153,10 @@ async function removeDrive(live: HotplugContext, described: DescribedDrive): Pro
  * Once an unplug has been requested, the guest may release the controller at any time, which would also
  * remove the new disk.
  */
-async function removeController(
-  live: HotplugContext,
-  { guest, drive }: DescribedDrive,
-  present?: Set<string>,
-): Promise<void> {
+async function removeController(live: HotplugContext, { guest, drive }: DescribedDrive): Promise<void> {
   const id = controllerOf(guest, drive);
   if (drive.bus !== 'scsi' || id === undefined) return;
-  if (present?.has(id) !== false) await releaseDevice(live.qmp, id);
-  present?.delete(id);
+  await releaseDevice(live.qmp, id);
   await removeObject(live.qmp, iothreadId(drive));
 }
 
@@ -174,7 +173,7 @@ async function replaceDrive(
   const [old, wanted] = [before ?? '', after ?? ''];
   const reason = hotplugBlockingReason(live, describedDrive(live, key, wanted));
   if (reason !== undefined) return staysPending(reason);
-  const gone = await unplugDrive(live, key, old);
+  const gone = await unplugDrive(live, key, old, true);
   if (gone !== 'done') return gone;
   return withRollback(
     () => plugDrive(live, key, wanted),

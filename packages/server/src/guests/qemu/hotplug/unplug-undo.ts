@@ -10,6 +10,7 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import { readGuest } from '../../core/guest-store.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
+import { removeControllerOf } from './controllers.ts';
 import { dropDrive } from './drive.ts';
 import { createHotplugContext, type HotplugContext } from './live-guest.ts';
 import { dropNetDevice } from './network.ts';
@@ -44,6 +45,8 @@ export async function undoPlug(services: GuestServices, vmid: number, key: strin
 
 async function drop(live: HotplugContext, key: string, pending: string | undefined): Promise<void> {
   if (/^net\d+$/.test(key)) await dropNetDevice(live, key);
-  else if ((qemuUsbKeys as readonly string[]).includes(key)) await releaseDevice(live.qmp, key);
-  else await dropDrive(live, key, pending ?? 'none,media=cdrom');
+  else if ((qemuUsbKeys as readonly string[]).includes(key)) {
+    await releaseDevice(live.qmp, key);
+    await removeControllerOf(live, key, 'xhci');
+  } else await dropDrive(live, key, pending ?? 'none,media=cdrom');
 }

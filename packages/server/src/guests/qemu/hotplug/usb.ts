@@ -10,6 +10,7 @@ import {
   addTablet,
   addUsbDevice,
   addXhci,
+  hasSameUsbControllers,
   isRedirected,
   usesOneController,
 } from '../command-line/devices/usb.ts';
@@ -17,6 +18,7 @@ import { allowQemu, takeBackClosedFiles } from '../confinement/vm-process.ts';
 import { guestAccount } from '../guest-account.ts';
 import { connectedDevices } from '../resources/device-watch.ts';
 import { hostUsb } from '../resources/host-devices.ts';
+import { removeControllerOf, removeIfSpare } from './controllers.ts';
 import type { HotplugChange, HotplugContext } from './live-guest.ts';
 import { HotplugPlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
@@ -35,6 +37,10 @@ export async function changeUsb(
       msg`[qemu.noUsbController] the guest was started without a USB controller that supports hotplugging`,
     );
   }
+  if (!usesOneController(guest) && !hasSameUsbControllers(guest, live.describe({ key, value: before })))
+    return staysPending(
+      msg`[qemu.usbControllersChange] this changes the USB controllers, which are created when the guest starts`,
+    );
   if ([before, after].some((value) => value !== undefined && isSpiceRedirect(live, key, value))) {
     return staysPending(
       msg`[qemu.spiceUsbPorts] USB redirection ports for SPICE are created when the guest starts`,
@@ -44,7 +50,11 @@ export async function changeUsb(
     await releaseDevice(live.qmp, key);
     await takeBackClosedFiles(live.services, live.vmid);
   }
-  if (after === undefined) return 'done';
+  if (after === undefined) {
+    await removeControllerOf(live, key, 'xhci');
+    return 'done';
+  }
+  await removeIfSpare(live.qmp, 'xhci', live.properties);
   await withRollback(
     () => plug(live, key, after),
     async () => {

@@ -16,6 +16,7 @@ import { readGuest } from '../../core/guest-store.ts';
 import { runningMachineType } from '../command-line/machine-version.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { guestAccount } from '../guest-account.ts';
+import { removeSpareControllers } from '../hotplug/controllers.ts';
 import { deviceIds } from '../hotplug/release.ts';
 import { restoreRunState } from '../lifecycle/pause.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
@@ -52,6 +53,7 @@ export interface RunningHardware {
   readonly 'running-nets-host-mtu'?: string;
 }
 
+/** Also removes the devices that the config does not describe, because the state could not be loaded with them. */
 export async function runningHardware(
   services: GuestServices,
   vmid: number,
@@ -60,6 +62,7 @@ export async function runningHardware(
   const { pid } = requireRunningVm(services, vmid);
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
   const { config } = readQemuConfig(properties);
+  await removeSpareControllers(qmp, vmid, properties);
   const [type, mtus] = await Promise.all([
     qmp.execute<string>('qom-get', { path: '/machine', property: 'type' }),
     advertisedMtus(qmp, config),

@@ -226,6 +226,10 @@ export const qemu = {
   'qemu.driveOptionsFixed': '{0} は、ゲストの実行中には変更できません',
   'qemu.isBootDisk':
     'ゲストはこのディスクから起動します。今すぐ削除するには、先にオプション boot から「{0}」を削除してください。',
+  'qemu.spareController':
+    'VM {0} には削除したデバイスのコントローラが残っているため、メモリのマイグレーションも保存もできません: {1} VM をシャットダウンしても、コントローラは削除されます。',
+  'qemu.usbControllersChange': 'この変更では、ゲストの起動時に作成される USB コントローラが変わります',
+  'qemu.memoryLayoutChanges': 'この変更では、ゲストの起動時に決まるメモリモジュールの構成が変わります',
   'qemu.controllerRemains': '{0} を削除しましたが、コントローラはまだ削除できていません: {1}',
   'qemu.memoryModules': 'メモリモジュールの単位では、ゲストの実行中に設定できるのは {0} MiB までです',
   'qemu.bridgeMtuSmaller':

@@ -1,11 +1,11 @@
 /** Builds the arguments for USB controllers, the tablet and host USB devices. */
 
-import { qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { type QemuConfig, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { usbFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import { hotplugFeatures } from '../../hotplug-features.ts';
-import type { Arguments, DeviceSink, OptionValue } from '../arguments.ts';
+import { Arguments, type DeviceSink, type OptionValue } from '../arguments.ts';
 import { type CommandLineContext, invalidConfigError, notProvided } from '../context.ts';
 import { isAtLeast } from '../machine-version.ts';
 import { addUsb2 } from './buses.ts';
@@ -18,14 +18,15 @@ type UsbKey = (typeof qemuUsbKeys)[number];
 /** Number of xHCI ports, one for each usbN key plus a spare. */
 const xhciPorts = 15;
 
+const usbKeysOf = ({ config }: CommandLineContext) => qemuUsbKeys.filter((key) => config[key] !== undefined);
+
 export function addUsb(guest: CommandLineContext, args: Arguments): void {
   // The q35 board already has EHCI and its companion controllers (see buses.ts).
   if (guest.chipset === 'i440fx')
     args.device('piix3-usb-uhci', { id: 'uhci', bus: 'pci.0', addr: '0x1.0x2' });
   if (hasTablet(guest)) addTablet(guest, args);
-  const keys = qemuUsbKeys.filter((key) => guest.config[key] !== undefined);
-  if (guest.hardware === 1) addV1Controllers(guest, keys, args);
-  else addControllers(guest, keys, args);
+  const keys = usbKeysOf(guest);
+  addControllers(guest, keys, args);
   for (const key of keys) {
     if (isRedirected(guest, key)) addRedirection(guest, key, args);
     else addUsbDevice(guest, key, args);
@@ -57,7 +58,7 @@ export function addXhci(guest: CommandLineContext, args: DeviceSink): void {
  */
 function addControllers(guest: CommandLineContext, keys: readonly UsbKey[], args: Arguments): void {
   if (usesOneController(guest)) {
-    if (keys.length > 0) addXhci(guest, args);
+    if (keys.length > 0 || hasPermanentXhci(guest.config)) addXhci(guest, args);
     return;
   }
   if (guest.chipset === 'i440fx' && keys.some((key) => !isUsb3(guest, key)))
@@ -66,15 +67,21 @@ function addControllers(guest: CommandLineContext, keys: readonly UsbKey[], args
     args.device('nec-usb-xhci', { id: 'xhci', ...pciAddressOf(guest, 'xhci') });
 }
 
-/**
- * Adds the controller for hardware version 1, which must exist from the start if devices may be hotplugged
- * later.
- */
-function addV1Controllers(guest: CommandLineContext, keys: readonly UsbKey[], args: Arguments): void {
-  const pluggable =
-    hotplugFeatures(guest.config.hotplug).has('usb') && /^(l26|win8|win1\d)$/.test(guest.config.ostype ?? '');
-  if (keys.length > 0 || pluggable) addXhci(guest, args);
+/** Returns true if a start creates the same USB controllers for both configs. */
+export function hasSameUsbControllers(one: CommandLineContext, other: CommandLineContext): boolean {
+  const [first, second] = [one, other].map((guest) => {
+    const args = new Arguments();
+    addControllers(guest, usbKeysOf(guest), args);
+    return args.list.join(' ');
+  });
+  return first === second;
 }
+
+/** Hardware version 1 has the controller from the start if devices may be hotplugged later. */
+export const hasPermanentXhci = (config: QemuConfig): boolean =>
+  config['hardware-version'] === 1 &&
+  hotplugFeatures(config.hotplug).has('usb') &&
+  /^(l26|win8|win1\d)$/.test(config.ostype ?? '');
 
 const isUsb3 = (guest: CommandLineContext, key: UsbKey): boolean =>
   optionOf(guest.config, key, usbFields)?.usb3 === true;
