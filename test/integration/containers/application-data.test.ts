@@ -90,6 +90,28 @@ test('keeps the files outside the volumes through updates, and names those that 
   await lab.power(110, 'stop');
 }, 300_000);
 
+test('keeps deleted files deleted through updates, and names those that the image changes', async () => {
+  const image = (name: string, site: string) =>
+    busyboxApplication(lab, name, serve, {
+      'opt/default-site': site,
+      'opt/setup/page': 'a',
+      'opt/version': name,
+    });
+  const update = async (name: string, site: string) => `update-image 111 ${await image(name, site)} --wait 0`;
+  const files = () => lab.inside(111, 'echo $(ls /opt) $(cat /opt/version)');
+  await lab.create(111, { ostemplate: await image('d1', 'a'), start: 1 });
+  await lab.inside(111, 'rm -r /opt/default-site /opt/setup');
+  expect(await cli(await update('d2', 'a'))).toMatch(
+    /deleted in the container: \/opt\/default-site, \/opt\/setup$/m,
+  );
+  expect(await files()).toBe('version d2');
+  const third = await update('d3', 'b');
+  expect(await failing(third)).toContain('new image: /opt/default-site. ');
+  await cli(`${third} --changed-files prefer-image`);
+  expect(await files()).toBe('default-site version d3');
+  await lab.power(111, 'stop');
+}, 300_000);
+
 test('gives a catalog image its volumes, and checks for a newer one without fetching the manifest', async () => {
   const push = async (name: string) =>
     registry.push(archiveOf(await busyboxApplication(lab, name, serve)), 'library/nginx:1');

@@ -84,7 +84,7 @@ export const lxcUpdateImage = defineMethod({
       Enum(changedFilesPolicies, {
         default: 'merge',
         description:
-          'Files that were written outside the volumes are kept. If the new image changes one of them too, merge refuses the update, and prefer-mine and prefer-image choose a version. discard keeps none.',
+          'Files that were written outside the volumes are kept, and deleted ones stay deleted. If the new image changes one of them too, merge refuses the update, and prefer-mine and prefer-image choose a version. discard keeps none.',
       }),
     ),
     'keep-data': Optional(

@@ -1,6 +1,7 @@
 /** Copies an application's data from its present root file system to that of a new image. */
 
 import { mkdir, rm, statfs } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import { crc32 } from 'node:zlib';
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -134,9 +135,10 @@ async function compare(
     const content = size <= maxChecksumBytes ? from.tree.readStart(path, size) : undefined;
     return content && crc32(content);
   };
-  const { kept, left } = changedFiles(
+  const { kept, deleted, left } = changedFiles(
     {
       present: files,
+      exists: (path) => bytes.has(path),
       oldImage,
       newImage,
       checksumOf,
@@ -148,10 +150,10 @@ async function compare(
   if (policy === 'merge' && left.length > 0)
     throw new RyokanError(
       'state',
-      msg`[application.filesConflict] CT ${owner.vmid} was not updated, because these files have been changed both in the container and in the new image: ${namesOf(left)}. Choose which version to use with the option 'changed-files': prefer-mine or prefer-image`,
+      msg`[application.filesConflict] CT ${owner.vmid} was not updated, because these files have been changed or deleted in the container, and changed in the new image: ${namesOf(left)}. Choose which version to use with the option 'changed-files': prefer-mine or prefer-image`,
     );
   const keptBytes = kept.reduce((sum, path) => sum + (bytes.get(path) ?? 0), 0);
-  return { volumes, kept, left, keptBytes, isByTime: oldImage === undefined };
+  return { volumes, kept, deleted, left, keptBytes, isByTime: oldImage === undefined };
 }
 
 const maxNames = 10;
@@ -198,15 +200,16 @@ function measure(request: CarryOver, signal: AbortSignal): Promise<number> {
 export function carryOver(request: CarryOver, context: ChangeContext): Promise<boolean> {
   const { signal } = context;
   return withRoots(request, async (from, to) => {
-    const { volumes, kept, left, isByTime } = await compare(request, from, to, false, signal);
+    const { volumes, kept, deleted, left, isByTime } = await compare(request, from, to, false, signal);
     if (isByTime && request.policy !== 'discard')
       context.warn(
-        msg`[application.filesByTime] The container has no list of its image's files, so its own files are recognized by their dates. Older ones remain only in the snapshot or backup.`,
+        msg`[application.filesByTime] The container has no list of its image's files, so its own files are recognized by their dates. Older ones remain only in the snapshot or backup, and deleted ones return.`,
       );
     if (left.length > 0)
       context.log(
-        msg`[application.filesLeft] these changed files remain only in the snapshot or backup: ${namesOf(left)}`,
+        msg`[application.filesLeft] the changes to these files remain only in the snapshot or backup: ${namesOf(left)}`,
       );
+    if (deleted.length > 0) await deleteFiles(to, deleted, context);
     if (kept.length > 0) {
       context.log(
         msg`[application.filesKept] keeping the files that were written outside the volumes: ${namesOf(kept)}`,
@@ -225,6 +228,20 @@ export function carryOver(request: CarryOver, context: ChangeContext): Promise<b
     for (const path of volumes) await copyVolume(from, to, path, context);
     await flushTree(to);
     return kept.length > 0;
+  });
+}
+
+async function deleteFiles(root: Root, paths: readonly string[], context: ChangeContext): Promise<void> {
+  context.log(
+    msg`[application.filesDeleted] leaving out the files that were deleted in the container: ${namesOf(paths)}`,
+  );
+  const names = paths.flatMap((path) =>
+    root.tree.kind(path, false) ? [encodeName(`/rootfs/${path}\0`)] : [],
+  );
+  if (names.length === 0) return;
+  await runInRoot(sandboxOf(root), '/usr/bin/find', ['-files0-from', '-', '-delete'], {
+    inputFrom: Readable.from(names),
+    signal: context.signal,
   });
 }
 

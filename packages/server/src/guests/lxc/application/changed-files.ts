@@ -1,7 +1,7 @@
 /**
  * Decides which files of an application's root file system go into the root of a new image. As with the configuration
  * files of a Debian package, a file that only one side has changed has that side's version, and one that both have
- * changed is a conflict.
+ * changed is a conflict. A deletion is a change too.
  */
 import type { ChangedFilesPolicy } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { type FileList, type FileVersion, isSameVersion } from '../../../storage/sources/oci/file-list.ts';
@@ -18,12 +18,16 @@ export interface Comparison {
   readonly mountPoints: readonly string[];
   /** Folders that are copied as a whole. */
   readonly volumes: readonly string[];
+  /** Also true for a pipe, socket or device, which `present` omits. */
+  exists(path: string): boolean;
   /** Returns undefined unless the path is a small file. */
   checksumOf(path: string): number | undefined;
 }
 
 export interface ChangedFiles {
   readonly kept: readonly string[];
+  /** The files and folders to remove from the new root, each with all that it contains. */
+  readonly deleted: readonly string[];
   /** The files that the policy does not keep. With `merge`, these are the conflicts. */
   readonly left: readonly string[];
 }
@@ -75,5 +79,35 @@ export function changedFiles(comparison: Comparison, policy: ChangedFilesPolicy)
     const isKept = policy === 'prefer-mine' || (policy !== 'discard' && !isConflict(path, version));
     (isKept ? kept : left).push(path);
   }
-  return { kept, left };
+  const deletions = deletedFiles(comparison, policy, isSkipped);
+  return { kept, deleted: deletions.deleted, left: [...left, ...deletions.left] };
+}
+
+/** Finds the files of the new image that the container has deleted, or whose folder it has. */
+function deletedFiles(
+  { present, exists, oldImage, newImage, mountPoints, volumes }: Comparison,
+  policy: ChangedFilesPolicy,
+  isSkipped: (path: string) => boolean,
+): Omit<ChangedFiles, 'kept'> {
+  if (!oldImage) return { deleted: [], left: [] };
+  // A folder that has been replaced with a file or a link is a changed file, and decides for its content.
+  const isInFolder = (path: string): boolean => {
+    const parent = parentOf(path);
+    return parent === '' || (exists(parent) ? present.get(parent)?.kind === 'd' : isInFolder(parent));
+  };
+  const isDeleted = (path: string): boolean =>
+    path !== '' && !exists(path) && (oldImage.has(path) ? isInFolder(path) : isDeleted(parentOf(path)));
+  // What an image has below a mount point may have been unpacked into the volume.
+  const isMounted = (path: string) =>
+    isBelow(path, mountPoints) || [...mountPoints, ...volumes].some((mount) => isBelow(mount, [path]));
+  const [gone, left] = [new Set<string>(), [] as string[]];
+  for (const [path, next] of newImage) {
+    if (!isDeleted(path) || isSkipped(path) || isMounted(path)) continue;
+    const isConflict = !scratch.test(path) && !isSameVersion(next, oldImage.get(path));
+    if (policy === 'prefer-mine' || (policy !== 'discard' && !isConflict)) gone.add(path);
+    else left.push(path);
+  }
+  // A file that returns needs its folders.
+  for (const path of left) for (let folder = parentOf(path); gone.delete(folder);) folder = parentOf(folder);
+  return { deleted: [...gone].filter((path) => !gone.has(parentOf(path))), left };
 }
