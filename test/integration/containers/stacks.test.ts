@@ -1,4 +1,5 @@
 /** Tests what a stack does with mistakes in its project, with a limited user, and in a class. */
+import { randomBytes } from 'node:crypto';
 import { symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -30,6 +31,22 @@ afterAll(async () => {
   await registry?.stop();
   await site?.stop();
 }, options.timeout);
+
+test.for([0, 400_000])(
+  'refuses an invalid file in a project of %i bytes before any task',
+  options,
+  async (bytes) => {
+    const data = randomBytes(bytes).toString('base64');
+    await writeFiles(site.folder, {
+      'invalid/compose.yaml': 'services:\n  web:\n    init: true\n',
+      'invalid/data': data,
+    });
+    const { code, stderr } = await site.attempt('launch ./invalid invalid --disk 2');
+    expect([code, stderr]).toEqual([255, expect.stringContaining("'web' has neither 'image' nor 'build'")]);
+    const tasks = await (await site.node.admin()).get(`${site.node.path}/tasks`, { source: 'all' });
+    expect(JSON.stringify(tasks)).not.toContain('launch');
+  },
+);
 
 test('leaves no guest behind if Compose rejects the file', options, async () => {
   await writeFiles(site.folder, { 'bad.yaml': web(`environment: ["A=\${PASSWORD:?choose one}"]`) });
@@ -183,6 +200,49 @@ test.for([
   },
 );
 
+test('names the guest or program that has a published port', options, async () => {
+  const [taken] = /(?<=:)\d+$/.exec(registry.host) ?? [];
+  await writeFiles(site.folder, { 'ports.yaml': web(`ports: ["2200:80", "${taken}:81", "22:22"]`) });
+  const preview = await site.ryokan('apply job ports.yaml --preview');
+  expect(preview).toMatch(/already lead to CT 100 \(site\), .*: 2200\/tcp/);
+  expect(preview).toMatch(new RegExp(`program 'docker-registry' on the node .*: ${taken}/tcp`));
+  expect(preview).toMatch(/node needs these ports .*: 22\/tcp/);
+});
+
+test(
+  'gives each replica its anonymous volume again if a rename goes back without a snapshot',
+  options,
+  async () => {
+    const replicas = (name: string, command?: string) =>
+      job(name, 'store', command).replace("ports: ['8090:80']", 'scale: 2').replace('always', "'no'");
+    const inEach = (script: string) =>
+      site.ryokan('exec job -- sh -ec', `for n in 1 2; do docker exec stack-web-$n sh -c "${script}"; done`);
+    await writeFiles(site.folder, { 'two.yaml': replicas('web'), 'failing.yaml': replicas('app', 'exit 2') });
+    await site.ryokan('apply job two.yaml --snapshot 0');
+    await inEach('echo $n >/anonymous/row');
+    expect((await site.attempt('apply job failing.yaml --snapshot 0')).stderr).toContain(
+      'previous state again',
+    );
+    expect(await inEach('cat /anonymous/row')).toBe('1\n2\n');
+    await site.ryokan('apply job job/compose.yaml --snapshot 0');
+  },
+);
+
+test("gives Docker the node's proxy, unless its URL has a password", options, async () => {
+  const admin = await site.node.admin();
+  const setOptions = (params: Record<string, string>) => admin.call('PUT', '/cluster/options', params);
+  onTestFinished(async () => void (await setOptions({ delete: 'http_proxy' })));
+  const proxyInGuest = async (url: string) => {
+    await setOptions({ http_proxy: url });
+    await site.ryokan('apply job --forward');
+    return (await site.ryokan('exec job -- docker info -f {{.HTTPSProxy}}')).trim();
+  };
+  // Nothing is pulled, so the address only has to be one of this test.
+  const proxy = `http://${registry.forGuests}`;
+  expect(await proxyInGuest(proxy)).toContain(proxy);
+  expect(await proxyInGuest(proxy.replace('//', '//robot:secret@'))).toBe('');
+});
+
 test('says to try again during a backup', options, async () => {
   await site.ryokan('pct set 101 --lock backup');
   onTestFinished(async () => void (await site.ryokan('pct unlock 101')));
@@ -231,3 +291,35 @@ test('gives each member of a class a copy, and lets her launch another stack', o
   expect(await servicesOf(own?.vmid)).toMatchObject(running);
   expect(await site.ryokan('port-forward list')).not.toContain('8080');
 });
+
+test(
+  'never calls a launched service healthy that exits every 12 seconds, and lets apply repair it',
+  options,
+  async () => {
+    await writeFiles(site.folder, {
+      'loop.yaml': job('web', 'store', 'sleep 12; exit 1'),
+      'fixed.yaml': job('web', 'store'),
+    });
+    const { code, stderr } = await site.attempt('launch loop.yaml loop --disk 2 --forward 0');
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/only been seen running for 2 s: web\./)]);
+    const admin = await site.node.admin();
+    const verdicts = new Set<string | undefined>();
+    const verdict = async () => {
+      const guests = await admin.get<{ name: string; service?: string }[]>('/cluster/resources', {
+        type: 'vm',
+      });
+      const service = guests.find(({ name }) => name === 'loop')?.service;
+      verdicts.add(service);
+      return service;
+    };
+    const patiently = { timeout: 180_000, interval: 500 };
+    await expect.poll(verdict, patiently).toBe('unhealthy');
+    expect(verdicts).not.toContain('healthy');
+    expect(await site.ryokan('list loop')).toMatch(/^web +restarting/m);
+    expect(await site.ryokan('exec loop -- cat /run/stack-starts')).toMatch(/^[\da-f]{64} 3 \d{4}-/m);
+    expect((await site.attempt('apply loop fixed.yaml')).stderr).toMatch(
+      /To go back, run 'ryokan rollback \d+ before-/,
+    );
+    await expect.poll(verdict, patiently).toBe('healthy');
+  },
+);

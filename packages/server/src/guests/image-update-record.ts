@@ -70,7 +70,14 @@ const stackSchema = Type.Object({
   snapshot: Optional(Type.String()),
   /** Without a snapshot: the volumes with data that the services had before the change. */
   volumes: Optional(
-    Type.Array(Type.Object({ service: Type.String(), name: Type.String(), target: Type.String() })),
+    Type.Array(
+      Type.Object({
+        service: Type.String(),
+        replica: Type.Integer(),
+        name: Type.String(),
+        target: Type.String(),
+      }),
+    ),
   ),
   /** Set once it is decided to go back. */
   failure: Optional(Type.String()),

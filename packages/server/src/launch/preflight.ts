@@ -23,6 +23,9 @@ const volumesGiB = ({ volumes, disk }: LaunchPlan): number =>
 
 export async function assertLaunchable(services: GuestServices, plan: LaunchPlan): Promise<void> {
   const { offer, names, pool, disk = 0 } = plan;
+  // Only a stack needs the YAML parser.
+  if (plan.request.compose !== undefined)
+    (await import('./stack/precheck.ts')).assertPlausibleProject(plan.request);
   const properties = expectedProperties(services, plan);
   const footprint = footprintOf(offer.type, newConfigFile(properties));
   if (pool !== undefined)

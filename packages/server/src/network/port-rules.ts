@@ -123,13 +123,22 @@ async function forgetUdpFlows(spans: readonly PortSpan[]): Promise<void> {
     await run('conntrack', ['--delete', '-p', 'udp', ...destination], { okCodes: [0, 1] });
 }
 
-/** Returns the ports on which programs of the node listen, except on loopback addresses. */
-export async function listeningPorts(): Promise<NodePort[]> {
-  const { stdout } = await run('ss', ['--no-header', '--listening', '--numeric', '--tcp', '--udp']);
+/** Returns the first program in a line of `ss --processes`. The kernel's own sockets have none. */
+export const programOfSocket = (line: string): string | undefined => /users:\(\("([^"]+)"/.exec(line)?.[1];
+
+/**
+ * Returns the ports on which programs of the node listen, except on loopback addresses. `withPrograms` reads the open
+ * files of all processes, which is slow.
+ */
+export async function listeningPorts({
+  withPrograms = false,
+} = {}): Promise<(NodePort & { readonly program?: string | undefined })[]> {
+  const options = ['--no-header', '--listening', '--numeric', '--tcp', '--udp'];
+  const { stdout } = await run('ss', withPrograms ? [...options, '--processes'] : options);
   return stdout.split('\n').flatMap((line) => {
     const [proto = '', , , , local] = line.split(/\s+/);
     if (!local || /^(?:127\.|\[::1\])/.test(local)) return [];
     const nodeAddress = /^[1-9][\d.]+/.exec(local)?.[0];
-    return [{ proto, port: Number(local.split(':').at(-1)), nodeAddress }];
+    return [{ proto, port: Number(local.split(':').at(-1)), nodeAddress, program: programOfSocket(line) }];
   });
 }

@@ -14,7 +14,7 @@ import type { Session } from '../../session.ts';
 import { followAndReport } from '../../task-follow.ts';
 import { listGuests, matchingGuests } from '../everyday/find-guest.ts';
 import { defaultKeys, showLogins } from '../everyday/launch-login.ts';
-import { finishStackLaunch, prepareStackLaunch } from '../stacks/launch.ts';
+import { checkLaterProject, finishStackLaunch, prepareStackLaunch } from '../stacks/launch.ts';
 import { printRows } from '../template-commands.ts';
 import { imageCheckCommand } from './image-check.ts';
 import { imageSaveCommand } from './image-save.ts';
@@ -131,7 +131,9 @@ const launch: LocalCommand = {
     if (!/^\d+$/.test(String(timeout)))
       throw new UsageError(`--timeout is a number of seconds, not '${timeout}'`, 'ryokan launch');
     const note = output.quiet ? () => {} : system.err;
-    const { path, node, upid } = await startLaunch(session, singleParam(parsed, 'node'), params);
+    const chosenNode = singleParam(parsed, 'node');
+    if (stack) await checkLaterProject(session, stack, launchPath(chosenNode ?? session.localNode), params);
+    const { path, node, upid } = await startLaunch(session, chosenNode, params);
     if (session.rawOptions.detach === '1') {
       system.out(`${upid}\n`);
       return exitCode.ok;

@@ -3,14 +3,15 @@
 import type { LaunchedGuest } from '@ryokan/api/methods/guests/launch.ts';
 import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import type { ParamValues } from '../../arguments.ts';
-import { exitCode, UsageError } from '../../errors.ts';
+import { ApiError, exitCode, UsageError } from '../../errors.ts';
 import { machineReadableText } from '../../output/render.ts';
 import type { Session } from '../../session.ts';
 import { guestLabel } from '../everyday/find-guest.ts';
 import { note, runTask } from '../everyday/guest-command.ts';
+import { dryRun } from '../operations/consequences.ts';
 import { withValue } from '../operations/launch-application.ts';
 import { uploadProject } from './apply.ts';
-import { inlineParams, isProjectPath, type LocalProject, readProject } from './project.ts';
+import { definitionParams, inlineParams, isProjectPath, type LocalProject, readProject } from './project.ts';
 import { printFailure, readServices, serviceTable, stackPath } from './services.ts';
 
 export interface StackLaunch {
@@ -53,6 +54,21 @@ export async function prepareStackLaunch(
     );
   const later = ['wait', 'forward'].flatMap((name) => take(name).map((value) => [name, value]));
   return { later: { project, params: { ...Object.fromEntries(later), snapshot: '0' } } };
+}
+
+/** Lets the node refuse an invalid project that the launch request does not include. `path` is that of the request. */
+export async function checkLaterProject(
+  session: Session,
+  { later }: StackLaunch,
+  path: string,
+  params: ParamValues,
+): Promise<void> {
+  const files = later && definitionParams(later.project);
+  if (!files) return;
+  const { blocked } = await dryRun(session, 'POST', path, { ...params, ...files });
+  // The launch itself reports any other refusal.
+  const refusal = blocked.find(({ errors }) => errors?.compose !== undefined);
+  if (refusal) throw new ApiError(400, refusal.message, refusal.errors);
 }
 
 /** Prints the addresses, or why the launch has failed. `code` is the exit code of its task. */

@@ -19,6 +19,8 @@ export interface LocalProject {
 
 const isYaml = (path: string): boolean => /\.ya?ml$/i.test(path);
 const isFolder = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+const overridesIn = (folder: string) =>
+  composeFileNames.map((name) => join(folder, name.replace('.', '.override.'))).filter(existsSync);
 const composeFileIn = (folder: string) => composeFileNames.map((name) => join(folder, name)).find(existsSync);
 
 /** A word without a slash stays the name of an image, even if a folder has that name. */
@@ -55,9 +57,7 @@ export async function readProject(
   const sources = envFiles.length > 0 ? envFiles : [join(folder, '.env')].filter(existsSync);
   const env = withVariables(sources.length > 0 ? sources.map(readText).join('\n') : undefined, variables);
   // As in Compose, only a file with one of the default names has an override file.
-  const overrides = composeFileNames.includes(basename(file))
-    ? composeFileNames.map((name) => join(folder, name.replace('.', '.override.'))).filter(existsSync)
-    : [];
+  const overrides = composeFileNames.includes(basename(file)) ? overridesIn(folder) : [];
   const paths = isWhole ? ['.'] : await referencedPaths(folder, [resolve(file), ...overrides], env ?? '');
   return { folder, compose, env, paths };
 }
@@ -136,6 +136,10 @@ export function inlineParams(project: LocalProject): Record<string, string> | un
     throw new LocalError(`the project cannot be read: ${error?.message ?? String(stderr).trim()}`);
   return { ...textParams(project), 'compose-files': stdout.toString('base64') };
 }
+
+/** Like `inlineParams`, but only with the files that Compose reads by default. */
+export const definitionParams = (project: LocalProject): Record<string, string> | undefined =>
+  inlineParams({ ...project, paths: overridesIn(project.folder).map((path) => basename(path)) });
 
 export const textParams = ({ compose, env }: LocalProject): Record<string, string> => ({
   compose,

@@ -7,13 +7,14 @@ import type { ProbeResult } from './types.ts';
 function setUp(properties: Record<string, string>, count = 1) {
   const own = { pid: process.pid, startTime: processStat(process.pid)?.startTime ?? 0 };
   const guests = Array.from({ length: count }, (_, index) => ({ vmid: 100 + index, process: own }));
-  const state = { now: 0, probes: 0, passes: false, isPaused: false };
+  const state = { now: 0, probes: 0, passes: false, isPending: false, isPaused: false };
   const monitor = new ServiceMonitor({
     running: () => guests,
     isPaused: () => state.isPaused,
     checkOf: () => serviceCheckOf('lxc', properties),
     async probe(): Promise<ProbeResult> {
       state.probes++;
+      if (state.isPending) return { outcome: 'pending', reason: 'too early' };
       return state.passes ? { outcome: 'pass' } : { outcome: 'fail', reason: 'no' };
     },
     onChange: () => {},
@@ -40,6 +41,19 @@ test('counts failures only after the start period or the first pass, and only in
   expect(await after(12)).toBe('healthy');
   Object.assign(state, { passes: false, isPaused: true });
   expect(await after(100)).toBe('healthy');
+});
+
+test('never shows a service as healthy while its check is pending, and counts the failures after that', async () => {
+  const { state, after } = setUp({ check: 'tcp:80', 'check-timing': 'start=3600,interval=10' });
+  const verdictWith = (changes: Partial<typeof state>) => {
+    Object.assign(state, changes);
+    return after(40);
+  };
+  expect(await verdictWith({ isPending: true })).toBe('starting');
+  expect(await verdictWith({ isPending: false })).toBe('unhealthy');
+  expect(await verdictWith({ isPending: true })).toBe('unhealthy');
+  expect(await verdictWith({ isPending: false, passes: true })).toBe('healthy');
+  expect(await verdictWith({ isPending: true })).toBe('starting');
 });
 
 test('keeps the verdict unless the check itself changes', async () => {

@@ -31,6 +31,8 @@ interface Watch {
   readonly startedAt: number;
   verdict: Verdict;
   failures: number;
+  /** The service has been seen up, which ends its start period. */
+  hasBeenUp: boolean;
   /** Infinity while a probe runs. */
   dueAt: number;
 }
@@ -87,6 +89,7 @@ export class ServiceMonitor {
       startedAt: now - uptimeOf(process, uptime()),
       verdict: { state: 'starting' },
       failures: 0,
+      hasBeenUp: false,
       dueAt: now,
     };
     this.watches.set(vmid, watch);
@@ -100,16 +103,23 @@ export class ServiceMonitor {
     const result = await this.sources.probe(vmid, check, signal);
     const now = this.sources.now();
     const age = now - watch.startedAt;
-    const isStarting = watch.verdict.state === 'starting' && age < check.startSeconds;
+    const isStarting = !watch.hasBeenUp && age < check.startSeconds;
     if (result.outcome === 'pass') {
       watch.failures = 0;
+      watch.hasBeenUp = true;
       watch.verdict = { state: 'healthy' };
+    } else if (result.outcome === 'pending') {
+      // An unhealthy service that has started once more is unhealthy until it passes.
+      watch.hasBeenUp = true;
+      if (watch.verdict.state === 'healthy') watch.verdict = { state: 'starting' };
     } else if (!isStarting && ++watch.failures >= check.retries) {
       watch.verdict = { state: result.outcome === 'fail' ? 'unhealthy' : 'unknown', reason: result.reason };
     }
     const interval = this.intervalOf(watch, check);
     const isUndecided =
-      watch.verdict.state === 'starting' || (watch.failures > 0 && watch.failures < check.retries);
+      watch.verdict.state === 'starting' ||
+      result.outcome === 'pending' ||
+      (watch.failures > 0 && watch.failures < check.retries);
     watch.dueAt =
       now + (isUndecided ? Math.min(interval, retrySeconds, isStarting ? age / 10 : Infinity) : interval);
     this.sources.onChange(vmid);

@@ -3,9 +3,13 @@ import type { ServiceState } from '@ryokan/api/schema/traits/service-check.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 
-/** `unknown` means that the check could not be run. Users with VM.Audit see the reason, so it has no output of the guest. */
+/**
+ * `unknown` means that the check could not be run, and `pending` that the service has been up too briefly to tell.
+ * Users with VM.Audit see the reason, so it has no output of the guest.
+ */
 export type ProbeResult =
-  { readonly outcome: 'pass' } | { readonly outcome: 'fail' | 'unknown'; readonly reason: AnyText };
+  | { readonly outcome: 'pass' }
+  | { readonly outcome: 'fail' | 'unknown' | 'pending'; readonly reason: AnyText };
 
 export type PortProbe =
   | { readonly kind: 'tcp'; readonly port: number }

@@ -1,6 +1,7 @@
 /** Reads the state of a stack's containers from Docker, and judges their health. All of it is untrusted. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { StackService } from '@ryokan/api/methods/guests/stacks.ts';
+import { defaultWatchSeconds } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { projectLabels } from '@ryokan/api/schema/images/stack.ts';
 import { type Static, Type } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -8,6 +9,7 @@ import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
 import { type Stack, tryScript } from './commands.ts';
 import { stateFolder } from './layout.ts';
+import { isInRestartLoop, minStableSeconds, parseStarts, recordStarts, type Start } from './restart-loop.ts';
 
 const recordSchema = Type.Object({
   /** Name of the Compose project, which is part of the names of its volumes. */
@@ -30,9 +32,6 @@ const definedSchema = Type.Array(
 /** The services that must have a container. Unlike the record, this also exists if the first start has failed. */
 export type DefinedServices = Static<typeof definedSchema>;
 export const definedServicesFile = `${stateFolder}/services.json`;
-
-/** A service in a crash loop is up most of the time. After this many restarts, it must stay up for a minute. */
-const restartsOfLoop = 3;
 
 const listSchema = Type.Array(
   Type.Object({
@@ -59,9 +58,9 @@ type Listed = Static<typeof listSchema>[number];
 
 export interface StackContainer extends Omit<StackService, 'ports'> {
   readonly ports: readonly (StackService['ports'][number] & { readonly isLoopback: boolean })[];
-  /** Infinity from one minute on. */
+  /** Whole minutes from one minute on, and Infinity from one hour on. */
   readonly uptimeSeconds: number;
-  /** How often Docker has restarted the container after an exit. Read only while it has been up for less than a minute. */
+  /** How often Docker has restarted the container after an exit. Read only while it has been up for less than an hour. */
   readonly restarts: number;
   /** The service has no container, and `container` is the name of the service. */
   readonly isMissing?: true;
@@ -74,16 +73,16 @@ export interface StackState {
 
 /**
  * The service check runs this every minute, and curl costs a fraction of Docker's own client. The list lacks the restart
- * counts, which are needed only if a status is in seconds.
+ * counts, which are needed only if a status is in seconds or minutes.
  */
 const stateScript = String.raw`for file in ${startRecordFile} ${definedServicesFile}; do
   line=; [ ! -f $file ] || read -r line <$file || :; printf '%s\n' "$line"
 done
 get() { curl -fsS --unix-socket /run/docker.sock "$@"; }
 list=$(get "$1"); printf '%s\n' "$list"
-case $list in *' second'*)
+case $list in *' second'*|*' minute'*)
   get $(printf %s "$list" | grep -oE '"Id":"[0-9a-f]{64}"' | sed -E 's,.*"(.+)",http://docker/containers/\1/json,') |
-    sed -nE 's/^\{"Id":"([0-9a-f]+)".*"RestartCount":([0-9]+).*/\1 \2/p' ;;
+    ${recordStarts} ;;
 esac`;
 const listUrl = `http://docker/containers/json?all=1&filters=${encodeURIComponent(JSON.stringify({ label: projectLabels }))}`;
 
@@ -108,16 +107,16 @@ export async function readStackState(stack: Stack, expected?: DefinedServices): 
 }
 
 export function parseStackState(output: string, expected?: DefinedServices): StackState | undefined {
-  const [first = '', second = '', third = '', ...counts] = output.split('\n');
+  const [first = '', second = '', third = '', ...lines] = output.split('\n');
   const record = inspectJson<StartRecord>(recordSchema, first).value;
   const defined = expected ?? inspectJson<DefinedServices>(definedSchema, second).value ?? [];
-  const restarts = new Map(counts.map((line) => line.split(' ')).map(([id, count]) => [id, Number(count)]));
+  const starts = parseStarts(lines);
   const lasting = defined.flatMap(({ name, isLasting }) => (isLasting ? name : []));
   // Compose keeps the stopped containers of a profile that has been turned off.
   const isLeftOver = ({ name, state }: StackContainer) =>
     (state === 'stopped' || state === 'completed') && !defined.some((service) => service.name === name);
   const present = inspectJson<Listed[]>(listSchema, third)
-    .value?.map((listed) => containerOf(listed, lasting, restarts.get(listed.Id) || 0))
+    .value?.map((listed) => containerOf(listed, lasting, starts.get(listed.Id) ?? []))
     .filter((container) => !isLeftOver(container));
   if (!present) return undefined;
   const names = new Set(present.map(({ name }) => name));
@@ -142,16 +141,20 @@ function missingContainer(service: DefinedServices[number]): StackContainer {
   };
 }
 
-function containerOf(listed: Listed, lasting: readonly string[], restarts: number): StackContainer {
+function uptimeSecondsOf(status: string): number {
+  if (!/^Up (?!Less)/.test(status)) return 0;
+  const [, count, unit] = /^Up (\d+|About a) (second|minute)/.exec(status) ?? [];
+  return count ? (Number(count) || 1) * (unit === 'minute' ? 60 : 1) : Infinity;
+}
+
+function containerOf(listed: Listed, lasting: readonly string[], starts: readonly Start[]): StackContainer {
   const { Names, Image, State, Status, Labels, Ports } = listed;
   const name = printable(String(Labels['com.docker.compose.service']), 128);
   const code = /^(?:Exited|Restarting) \((\d{1,3})\)/.exec(Status)?.[1];
   const health = /\((?:health: )?(healthy|unhealthy|starting)\)$/.exec(Status)?.[1];
-  const uptimeSeconds = /^Up (?!Less)/.test(Status)
-    ? Number(/^Up (\d+) second/.exec(Status)?.[1] ?? Infinity)
-    : 0;
+  const uptimeSeconds = uptimeSecondsOf(Status);
   const stateOf = (): StackService['state'] => {
-    if (State === 'running' && restarts >= restartsOfLoop && uptimeSeconds < 60) return 'restarting';
+    if (State === 'running' && isInRestartLoop(starts, uptimeSeconds)) return 'restarting';
     if (State === 'running')
       return health === 'healthy' || health === 'unhealthy' || health === 'starting' ? health : 'running';
     if (State === 'restarting') return State;
@@ -169,7 +172,7 @@ function containerOf(listed: Listed, lasting: readonly string[], restarts: numbe
     ...(code === undefined ? {} : { 'exit-code': Number(code) }),
     ports: [...ports.values()].sort((a, b) => a.port - b.port),
     uptimeSeconds,
-    restarts,
+    restarts: starts.at(-1)?.restarts ?? 0,
   };
 }
 
@@ -205,3 +208,9 @@ export function stackProblem({ containers, record }: StackState): Text | undefin
     ? undefined
     : msg`[stack.nothingRuns] no service is running`;
 }
+
+/** Returns true if the container has been up too briefly to tell whether it stays up. */
+export const isUnproven = ({ state, restarts, uptimeSeconds }: StackContainer): boolean =>
+  restarts > 0
+    ? (state === 'running' || state === 'healthy') && uptimeSeconds < minStableSeconds
+    : state === 'running' && uptimeSeconds < defaultWatchSeconds;

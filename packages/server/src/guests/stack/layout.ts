@@ -9,3 +9,6 @@ export const stackUnit = 'stack.service';
 
 /** Prints the IDs of the project's containers. */
 export const listContainerIds = `docker ps -aq ${projectFilters}`;
+
+/** The node's lock that a launch or a change of the stack holds. */
+export const stackLock = (vmid: number): string => `stack-${vmid}`;

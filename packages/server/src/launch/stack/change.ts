@@ -93,7 +93,7 @@ class Change {
     const { snapshot, tags } = this.record;
     if (snapshot)
       task.log(
-        msg`[stack.previousState] the previous state is kept for 7 days in the snapshot '${snapshot}'`,
+        msg`[stack.previousState] the previous state is kept for 7 days in the snapshot '${snapshot}'. To go back, run 'ryokan rollback ${vmid} ${snapshot}'`,
       );
     await removeReplacedImages(stack, tags);
   }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { probeResultOf } from '../../guests/stack/check.ts';
 import { errorSummary } from '../../guests/stack/commands.ts';
 import { parseStackState, stackProblem } from '../../guests/stack/containers.ts';
 import { hubMirrorsIn, mergeSettings } from './engine.ts';
@@ -16,7 +17,7 @@ function projectOf(services: object, stderr = '', rest = {}) {
 const noFacts: GuestFacts = {
   missingPaths: new Set(),
   brokenLinks: new Set(),
-  usedPorts: new Set(),
+  usedPorts: new Map(),
   networks: [],
 };
 const bind = (source: string, target: string) => ({ type: 'bind', source, target });
@@ -58,7 +59,7 @@ describe('the checks before the start', () => {
     const web = { volumes: [{ type: 'volume', source: 'data', target: '/data' }] };
     const findingsWith = (data: object) =>
       volumeFindings(projectOf({ web }, '', { volumes: { data } }), [
-        { service: 'web', name, target: '/data' },
+        { service: 'web', replica: 1, name, target: '/data' },
       ]);
     expect(String(findingsWith({ name: 'stack_data' }))).toContain(`name: ${name}`);
     expect(findingsWith({ name, external: true })).toEqual([]);
@@ -71,6 +72,11 @@ describe('the checks before the start', () => {
     });
     expect(findingsOf(project, noFacts).map(String)).toEqual([expect.stringMatching(/start: 80\/tcp$/)]);
     expect(reachablePorts(project)).toEqual(['80/tcp', '80/udp']);
+  });
+
+  it('name the program that has a port in the guest', () => {
+    const facts = { ...noFacts, usedPorts: new Map([['tcp :22', 'sshd']]) };
+    expect(String(findingsOf(projectOf({ git: { ports: [port('22')] } }), facts))).toContain('22/tcp (sshd)');
   });
 
   it('name a subnet that overlaps the LAN', () => {
@@ -169,6 +175,34 @@ describe('the health of a stack', () => {
     ['Up About a minute', 9, 'healthy'],
   ])('judges a service that is %s after %i restarts', (status, restarts, verdict) => {
     expect(problemWith(['web', 'running', status, restarts])).toContain(verdict);
+  });
+
+  it.each([
+    { status: 'Up 3 seconds', runs: [], outcome: 'pending' },
+    { status: 'Up 3 seconds (healthy)', runs: [], outcome: 'pass' },
+    { status: 'Up 25 seconds', runs: [], outcome: 'pass' },
+    { status: 'Up 25 seconds', runs: [30], outcome: 'pending' },
+    { status: 'Up 11 seconds', runs: [12, 12, 12], outcome: 'fail' },
+    { status: 'Up About a minute', runs: [90, 90, 90], outcome: 'fail' },
+    { status: 'Up 4 minutes (healthy)', runs: [9e6, 300, 300], outcome: 'fail' },
+    { status: 'Up 3 minutes', runs: [90, 90, 90], outcome: 'pass' },
+    { status: 'Up About a minute', runs: [1, 2, 4, 8], outcome: 'pass' },
+    { status: 'Up 5 seconds', runs: [86_400, 86_400, 86_400], outcome: 'pending' },
+  ])('is $outcome for a service that is $status after runs of $runs s', ({ status, runs, outcome }) => {
+    const web = { Id: 'a', Names: [], Image: 'a', State: 'running', Status: status, Ports: null, Labels: {} };
+    let seconds = 0;
+    const starts = [0, ...runs].map((run, restarts) => {
+      seconds += run;
+      return `a ${restarts} ${new Date(seconds * 1000).toISOString()}`;
+    });
+    const state = parseStackState(['', '', JSON.stringify([web]), ...starts].join('\n'));
+    expect(state && probeResultOf(state, false).outcome).toBe(outcome);
+  });
+
+  it('does not pass while the launch has not started a service yet', () => {
+    const outcomeOf = (isBeingChanged: boolean) =>
+      probeResultOf({ containers: [], record: undefined }, isBeingChanged).outcome;
+    expect([outcomeOf(true), outcomeOf(false)]).toEqual(['fail', 'pass']);
   });
 
   it('ignores the stopped container of a profile that has been turned off', () => {

@@ -8,6 +8,7 @@ import type { Caller } from '../../access/caller.ts';
 import { readStackRecord } from '../../guests/image-update-record.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';
 import { readStackState, type StackState, stackProblem } from '../../guests/stack/containers.ts';
+import { stackLock } from '../../guests/stack/layout.ts';
 import { detectShutdown } from '../../ha/kept-running.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { printable } from '../../util/text/printable.ts';
@@ -45,7 +46,7 @@ interface Deployment extends Checked, ChangeContext {
   readonly staged: Staged;
 }
 
-/** A first start has no previous state to lose, so it does not need to be watched for as long. */
+/** A first start has no previous state to return to, so the service check does the rest of the watching. */
 const firstSettleSeconds = 2;
 
 /** Such a request leaves the services alone. A clone, or a restore in another cluster, has no forwards. */
@@ -88,7 +89,7 @@ export async function deploy(
   request: DeployRequest,
   wholeTask: TaskContext,
 ): Promise<void> {
-  const lock = `stack-${vmid}`;
+  const lock = stackLock(vmid);
   if (services.locks.holder(lock))
     throw new RyokanError(
       'locked',
@@ -141,7 +142,6 @@ async function deployFiles(context: ChangeContext, client: LaunchClient, request
     if (state) await change(deployment, state.record !== undefined && stackProblem(state) === undefined);
     else await startFirst(deployment);
     await checked.ports.apply(task);
-    task.log(msg`[stack.healthy] all services are up`);
   } finally {
     await discard(stack, staged);
   }

@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { stackFolder } from '@ryokan/api/schema/images/stack.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';
-import { portKey } from '../../network/port-rules.ts';
+import { portKey, programOfSocket } from '../../network/port-rules.ts';
 import { printable } from '../../util/text/printable.ts';
 import { findOverlap, localNetworks } from './engine.ts';
 import { type Project, publishedPorts } from './model.ts';
@@ -13,8 +13,8 @@ export interface GuestFacts {
   readonly missingPaths: ReadonlySet<string>;
   /** The symbolic links on the way to a used path whose targets do not exist. */
   readonly brokenLinks: ReadonlySet<string>;
-  /** The ports on which programs other than Docker listen, as `portKey` writes them. */
-  readonly usedPorts: ReadonlySet<string>;
+  /** The programs other than Docker that listen in the guest, by `portKey`. */
+  readonly usedPorts: ReadonlyMap<string, string | undefined>;
   /** The networks of the node. */
   readonly networks: readonly string[];
 }
@@ -62,13 +62,13 @@ xargs -0r sh -c 'for path; do
 done' sh`;
   const output = await runScript(stack, withStagedFiles(staged, script), [], { input: paths.join('') });
   const [sockets = '', ...missing] = output.split('\0');
-  const ports = [...sockets.matchAll(/^(tcp|udp) +\S+ +\d+ +\d+ +\S+:(\d+) /gm)].map(([, proto, port]) =>
-    portKey({ proto: proto === 'udp' ? 'udp' : 'tcp', port: Number(port) }),
+  const ports = [...sockets.matchAll(/^(tcp|udp) +\S+ +\d+ +\d+ +\S+:(\d+) .*/gm)].map(
+    ([line, proto = '', port]) => [portKey({ proto, port: Number(port) }), programOfSocket(line)] as const,
   );
   return {
     missingPaths: new Set(missing.filter((path) => path.startsWith('/'))),
     brokenLinks: new Set(missing.flatMap((path) => (path.startsWith('@') ? path.slice(1) : []))),
-    usedPorts: new Set(ports),
+    usedPorts: new Map(ports),
     networks: await localNetworks(stack.services),
   };
 }
@@ -104,7 +104,9 @@ function pathFindings(project: Project, { missingPaths, brokenLinks }: GuestFact
 function portFindings(project: Project, { usedPorts }: GuestFacts): (Text | false)[] {
   const ports = publishedPorts(project);
   const label = ({ port, proto }: (typeof ports)[number]) => `${port}/${proto}`;
-  const used = ports.filter((port) => usedPorts.has(portKey(port))).map(label);
+  const used = ports
+    .filter((port) => usedPorts.has(portKey(port)))
+    .map((port) => `${label(port)} (${usedPorts.get(portKey(port)) ?? 'kernel'})`);
   const shared = [...Map.groupBy(ports, label)].flatMap(([name, same]) => {
     const addresses = new Set(same.map(({ address }) => address));
     const isRival = addresses.has('') || addresses.size < same.length;
@@ -113,7 +115,7 @@ function portFindings(project: Project, { usedPorts }: GuestFacts): (Text | fals
   const random = project.services.filter(({ ports = [] }) => ports.some(({ published }) => !published));
   return [
     used.length > 0 &&
-      msg`[stack.portsUsed] Another program in the guest, such as its SSH server, uses these ports: ${listed(used)}. Publish other ports.`,
+      msg`[stack.portsUsed] Other programs in the guest use these ports: ${listed(used)}. Publish other ports.`,
     shared.length > 0 &&
       msg`[stack.portsShared] Several services publish the same port, and only one of them can start: ${listed(shared)}`,
     random.length > 0 &&

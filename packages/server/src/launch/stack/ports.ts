@@ -6,9 +6,7 @@ import type { Caller } from '../../access/caller.ts';
 import {
   addPortForward,
   forwardRights,
-  forwardsOnNode,
   isInForwardableNetwork,
-  nodePortMatcher,
   removePortForward,
   storedPortForwards,
 } from '../../guests/network/port-forwards.ts';
@@ -19,6 +17,7 @@ import type { NodePort } from '../../network/port-rules.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { listed } from './findings.ts';
 import { isReachable, type Project, type PublishedPort, publishedPorts } from './model.ts';
+import { takenPortFindings } from './taken-ports.ts';
 
 type Port = Pick<NodePort, 'port' | 'proto'>;
 type StackPort = Pick<PublishedPort, 'port' | 'proto'>;
@@ -68,7 +67,7 @@ export class StackPorts {
    */
   constructor(
     private readonly stack: Stack,
-    caller: Caller,
+    private readonly caller: Caller,
     private readonly project: Project,
     private readonly offered: readonly string[],
     private readonly forward: boolean | undefined,
@@ -94,22 +93,7 @@ export class StackPorts {
       return [
         msg`[stack.mayNotForward] Only the node and its guests will reach these ports, because you may not forward them: ${listed(ports.map(labelOf))}. Ask an administrator.`,
       ];
-    if (this.rights.range) return [];
-    const isPortOfNode = await nodePortMatcher(services);
-    const forwards = forwardsOnNode(
-      services.store,
-      storedPortForwards(services.store),
-      services.settings.node,
-    );
-    const forwarded = new Set(
-      forwards.flatMap(({ count = 1, ...first }) => portsOf({ ...first, count })).map(labelOf),
-    );
-    const taken = ports.filter((port) => isPortOfNode(port) || forwarded.has(labelOf(port))).map(labelOf);
-    return taken.length === 0
-      ? []
-      : [
-          msg`[stack.portsTaken] These ports of the node are taken, so others are forwarded instead: ${listed(taken)}`,
-        ];
+    return this.rights.range ? [] : takenPortFindings(services, this.caller, ports);
   }
 
   /** A forward that fails is only a warning, because the services are running. */

@@ -17,6 +17,7 @@ import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { rememberStartedFiles } from './commit.ts';
+import { listed } from './findings.ts';
 import { definedServices, externalNames, type Project } from './model.ts';
 
 /** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
@@ -66,9 +67,7 @@ async function createExternals(stack: Stack, { networks, volumes }: Project): Pr
 
 const asDefined = '--remove-orphans --no-build --pull never';
 export const composeUp = `docker compose --progress plain up --detach ${asDefined}`;
-export const composeCreateFrom = (fileOptions: string): string =>
-  `docker compose ${fileOptions} --progress plain create ${asDefined}`;
-export const composeCreate = composeCreateFrom('');
+export const composeCreate = `docker compose --progress plain create ${asDefined}`;
 
 /** Returns true if the containers have the settings and images that the project's present files ask for. */
 export async function containersMatchFiles(stack: Stack): Promise<boolean> {
@@ -97,7 +96,13 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
     throw await failureOf(stack, failed, text);
   }
   const timeoutSeconds = Math.max(0, timeout - (performance.now() - began)) / 1000;
-  await waitForHealth(stack, expected, { ...patience, timeoutSeconds }, task);
+  const containers = await waitForHealth(stack, expected, { ...patience, timeoutSeconds }, task);
+  const unchecked = containers.flatMap(({ name, state }) => (state === 'running' ? name : []));
+  task.log(
+    unchecked.length === 0
+      ? msg`[stack.healthy] all services are up`
+      : msg`[stack.onlyRunning] These services have no health check, so they have only been seen running for ${patience.settleSeconds} s: ${listed(unchecked)}. If one exits later, the guest becomes unhealthy; see 'ryokan list ${stack.vmid}'.`,
+  );
 }
 
 const writeJson = (stack: Stack, file: string, value: object) =>
@@ -115,12 +120,13 @@ export async function recordStart(stack: Stack, project: Project, ports: readonl
   await Promise.all([recordServices(stack, project), writeJson(stack, startRecordFile, record)]);
 }
 
+/** Returns the containers as they were last seen. */
 export async function waitForHealth(
   stack: Stack,
   expected: DefinedServices | undefined,
   { timeoutSeconds, settleSeconds }: Patience,
   task: TaskContext,
-): Promise<void> {
+): Promise<readonly StackContainer[]> {
   const firstRestarts = new Map<string, number>();
   const hasFailed = ({ container, state, restarts, uptimeSeconds }: StackContainer): boolean => {
     if (state === 'stopped' || state === 'unhealthy') return true;
@@ -148,7 +154,7 @@ export async function waitForHealth(
     const names = pending.map(({ name }) => name).join(', ');
     if (names)
       task.progress(1 - pending.length / containers.length, msg`[stack.waitingFor] waiting for ${names}`);
-    return pending.length === 0;
+    return pending.length === 0 && containers;
   };
   const options = {
     intervalMs: 250,
@@ -157,7 +163,9 @@ export async function waitForHealth(
     timeoutMs: (timeoutSeconds + settleSeconds) * 1000,
     signal: stack.signal,
   };
-  if (!(await waitUntil(check, options))) throw await failureOf(stack, pending.find(problemOf) ?? pending[0]);
+  const containers = await waitUntil(check, options);
+  if (containers) return containers;
+  throw await failureOf(stack, pending.find(problemOf) ?? pending[0]);
 }
 
 async function failureOf(

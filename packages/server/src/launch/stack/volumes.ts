@@ -1,14 +1,18 @@
 /** Finds the volumes whose data the services would no longer see after a change, and returns them if it goes back. */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { projectLabels } from '@ryokan/api/schema/images/stack.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { forServices, runScript, type Stack } from '../../guests/stack/commands.ts';
+import { listContainerIds } from '../../guests/stack/layout.ts';
 import { printable } from '../../util/text/printable.ts';
 import { runFileScript } from './file-scripts.ts';
 import type { Project } from './model.ts';
-import { composeCreate, composeCreateFrom } from './start.ts';
+import { composeCreate } from './start.ts';
 
 export interface UsedVolume {
   readonly service: string;
+  /** The number of the service's container. Each replica has its own anonymous volumes. */
+  readonly replica: number;
   /** Docker's name of the volume. */
   readonly name: string;
   readonly target: string;
@@ -18,20 +22,52 @@ const maxFindings = 20;
 
 /** Returns the volumes of the present containers that are not empty. */
 export async function readUsedVolumes(stack: Stack): Promise<UsedVolume[]> {
-  const format = `{{$service := index .Config.Labels "com.docker.compose.service"}}{{range .Mounts}}{{if eq .Type "volume"}}{{println $service .Name .Source .Destination}}{{end}}{{end}}`;
+  const format = `{{$service := index .Config.Labels "com.docker.compose.service"}}{{$replica := index .Config.Labels "com.docker.compose.container-number"}}{{range .Mounts}}{{if eq .Type "volume"}}{{println $service $replica .Name .Source .Destination}}{{end}}{{end}}`;
   // A container can disappear between the list and the inspection.
-  const script = `{ inspectContainers "$1" || :; } | while read -r service name source target; do
-  [ -z "$name" ] || [ -z "$(find "$source" -mindepth 1 -print -quit)" ] || echo "$service $name $target"
+  const script = `{ inspectContainers "$1" || :; } | while read -r service replica name source target; do
+  [ -z "$name" ] || [ -z "$(find "$source" -mindepth 1 -print -quit)" ] || echo "$service $replica $name $target"
 done`;
   const output = await runFileScript(stack, script, [format]);
-  return [...output.matchAll(/^(\S+) (\S+) (.+)$/gm)].map(([, service = '', name = '', target = '']) => ({
-    service,
-    name,
-    target,
-  }));
+  return [...output.matchAll(/^(\S+) (\d{1,9}) (\S+) (.+)$/gm)].map(
+    ([, service = '', replica, name = '', target = '']) => ({
+      service,
+      replica: Number(replica),
+      name,
+      target,
+    }),
+  );
 }
 
 const isAnonymous = (name: string): boolean => /^[\da-f]{64}$/.test(name);
+
+/**
+ * Replaces the stopped containers of a service with a placeholder for each replica, which has that replica's volumes.
+ * A Compose file could not express this, because it gives all replicas the same mounts. No volume is removed.
+ */
+async function createPlaceholders(
+  stack: Stack,
+  service: string,
+  volumes: readonly UsedVolume[],
+): Promise<void> {
+  const remove = `ids=$(${listContainerIds} --filter "label=com.docker.compose.service=$1"); [ -n "$ids" ] || exit 0
+docker inspect -f '{{.Image}} {{index .Config.Labels "com.docker.compose.project"}}' $ids; docker rm $ids >/dev/null`;
+  const [image, project] = (await runScript(stack, remove, [service], forServices)).split(/\s/);
+  if (!image) return;
+  for (const [replica, own] of Map.groupBy(volumes, (volume) => volume.replica)) {
+    const labels = Object.entries({
+      project,
+      service,
+      'container-number': replica,
+      'config-hash': 'placeholder',
+    }).map(([name, value]) => `com.docker.compose.${name}=${value}`);
+    const args = [
+      ...[...projectLabels, ...labels].map((label) => `--label=${label}`),
+      // Docker reads this option as a line of CSV.
+      ...own.map(({ name, target }) => `--mount=source=${name},"target=${target.replaceAll('"', '""')}"`),
+    ];
+    await runScript(stack, 'docker create --pull never "$@" true', [...args, image], forServices);
+  }
+}
 
 /**
  * Gives the recreated containers the anonymous volumes that they had `before`. Compose passes such a volume on only from
@@ -44,21 +80,11 @@ export async function remountVolumes(stack: Stack, before: readonly UsedVolume[]
   };
   const lost = await findLost();
   if (lost.length === 0) return;
-  const services = [...Map.groupBy(lost, ({ service }) => service)].map(([service, volumes]) => [
-    service,
-    { volumes: volumes.map(({ name, target }) => ({ type: 'volume', source: name, target })) },
-  ]);
-  const override = {
-    services: Object.fromEntries(services),
-    volumes: Object.fromEntries(lost.map(({ name }) => [name, { external: true, name }])),
-  };
-  // The second run makes the containers match the project's files again, and they inherit the volumes.
-  const script = `folder=$(mktemp -d); trap 'rm -r "$folder"' EXIT
-cat >"$folder/volumes.json"; docker compose config --format json >"$folder/project.json"
-${composeCreateFrom('--project-directory . -f "$folder/project.json" -f "$folder/volumes.json"')}
-${composeCreate}`;
-  const input = JSON.stringify(override).replaceAll('$', () => '$$');
-  await runScript(stack, script, [], { ...forServices, input });
+  for (const service of new Set(lost.map((volume) => volume.service))) {
+    const own = before.filter((volume) => volume.service === service && isAnonymous(volume.name));
+    await createPlaceholders(stack, service, own);
+  }
+  await runScript(stack, composeCreate, [], forServices);
   const [left] = await findLost();
   if (left)
     throw new RyokanError(

@@ -29,6 +29,15 @@ export const stack = {
   'stack.nothingRuns': '実行中のサービスがありません。',
   'stack.notUnpacked':
     'ゲスト {0} にファイルを保存できませんでした。ファイルが完全であること、ディスクに空きがあることを確認してください。',
+  'stack.invalidYaml':
+    'Compose ファイルの {0} 行目付近が YAML として正しくありません。インデント、引用符、括弧を確認し、インデントにはスペースだけを使ってください。',
+  'stack.duplicateKey': 'Compose ファイルの {0} 行目でキーが重複しています。どちらかを削除してください。',
+  'stack.unknownKey':
+    'Compose ファイルの {0} 行目に、Compose が認識しないトップレベルのキーがあります。サービスはキー services の下に書いてください。',
+  'stack.definesNoServices':
+    'Compose ファイルにサービスが定義されていません。キー services の下に、サービスを名前ごとに書いてください。',
+  'stack.noImage':
+    'サービス {0} に image も build もありません。どちらかを追加するか、インデントを確認してください。',
   'stack.rejected': 'Compose がプロジェクトを読み込めません: {0}',
   'stack.missingFiles':
     '次のファイルはゲストに存在しないため、Docker が代わりにフォルダを作成します: {0}。プロジェクトのフォルダに置いてください。',
@@ -37,7 +46,7 @@ export const stack = {
   'stack.missingDevices':
     '次のデバイスはゲストにありません: {0}。オプション device または vpn で渡してください。',
   'stack.portsUsed':
-    '次のポートは、SSH サーバなどゲスト内の別のプログラムが使用しています: {0}。別のポートを公開してください。',
+    '次のポートは、ゲスト内の別のプログラムが使用しています: {0}。別のポートを公開してください。',
   'stack.portsShared': '複数のサービスが同じポートを公開しているため、1 つしか起動できません: {0}',
   'stack.portsRandom':
     '次のサービスは起動のたびにポートが変わるため、転送されません: {0}。8080:80 のようにポートを指定してください。',
@@ -47,7 +56,12 @@ export const stack = {
     'ファイル内の次のサブネットはノードのネットワークと重なっているため、サービスからそのネットワークに接続できないおそれがあります: {0}',
   'stack.mayNotForward':
     'ポートを転送する権限がないため、次のポートにはノードとそのゲストからしか接続できません: {0}。管理者に依頼してください。',
-  'stack.portsTaken': 'ノードの次のポートは使用中のため、代わりに別のポートを転送します: {0}',
+  'stack.portsOfNode':
+    '次のポートは Web UI などノード自身のサービスに必要なため、代わりに別のポートを転送します: {0}',
+  'stack.portsOfProgram':
+    '次のポートはノード上のプログラム {0} が使用しているため、代わりに別のポートを転送します: {1}',
+  'stack.portsOfGuest':
+    'ノードの次のポートはすでに {0} に転送されているため、代わりに別のポートを転送します: {1}',
   'stack.forwarded': 'ノードのポート {0} を {1} に転送します',
   'stack.notForwarded': 'ポート {0} は転送されません: {1}',
   'stack.unforwarded': 'ノードのポート {0} の転送を削除しました',
@@ -73,7 +87,8 @@ export const stack = {
   'stack.unchanged': 'スタック {0} は変更されていません: {1}',
   'stack.upToDate': 'スタックのファイルとイメージに変更はありません',
   'stack.wentBack': 'スタック {0} を変更前の状態に戻しました: {1}',
-  'stack.previousState': '変更前の状態はスナップショット {0} に 7 日間保持されます',
+  'stack.previousState':
+    '変更前の状態はスナップショット {0} に 7 日間保持されます。元に戻すには「ryokan rollback {1} {2}」を実行してください',
   'stack.notGoneBack':
     'スタック {0} の変更に失敗し ({1})、元に戻すこともできませんでした: {2} ゲストのスナップショットと「ryokan logs {3}」を確認してください。',
   'stack.volumeNotRemounted':
@@ -90,6 +105,9 @@ export const stack = {
   'stack.forwardLater':
     '新しいポートはまだ転送されていません。「ryokan apply {0} --forward」を実行してください。',
   'stack.interrupted': '変更が途中で止まりました。',
+  'stack.justStarted': 'サービス {0} は起動したばかりです。',
+  'stack.onlyRunning':
+    '次のサービスにはヘルスチェックがないため、{0} 秒間動作したことだけを確認しました: {1}。この後に終了すると、ゲストの状態が異常になります。「ryokan list {2}」で確認できます。',
   'stack.healthy': 'すべてのサービスが起動しました',
   'stack.notStack':
     'ゲスト {0} はスタックではありません。「ryokan launch ./compose.yaml NAME」で作成してください。',

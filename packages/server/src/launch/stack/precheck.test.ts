@@ -1,0 +1,54 @@
+import { gzipSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { assertPlausibleProject } from './precheck.ts';
+import type { ProjectFiles } from './staging.ts';
+
+const check = async (files: ProjectFiles) => assertPlausibleProject(files);
+const web = (lines = '') => `services:\n  web:\n    image: nginx\n${lines}`;
+
+it.each([
+  ['a tab', 'services:\n\tweb: {}\n', 'not valid YAML near line 2'],
+  ['a wrong indentation', web('   ports: []\n'), 'not valid YAML'],
+  ['an open bracket', 'services: [\n', 'not valid YAML'],
+  ['an open quote', web('    command: "secret\n'), 'not valid YAML'],
+  ['a repeated key', web('    image: other\n'), 'line 4 of the Compose file repeats a key'],
+  ['plain text', 'secret', 'no services'],
+  ['a list', '- web\n', 'no services'],
+  ['only a comment', '# nothing\n', 'no services'],
+  ['only volumes', 'volumes: { data: {} }\n', 'no services'],
+  ['empty services', 'services: {}\n', 'no services'],
+  ['a list of services', 'services:\n  - web\n', 'no services'],
+  ['the format of version 1', 'web:\n  image: nginx\n', 'line 1 of the Compose file has a top-level key'],
+  ['a service without an image', web('  db:\n    ports: ["1:1"]\n'), "'db' has neither"],
+  ['an empty service', web('  db:\n'), "'db' has neither"],
+])('refuses a file with %s, and quotes no value', async (_title, compose, text) => {
+  await expect(check({ compose })).rejects.toMatchObject({
+    errors: {
+      compose: expect.toSatisfy((error: string) => error.includes(text) && !error.includes('secret')),
+    },
+  });
+});
+
+it.each([
+  ['a build', 'services:\n  web:\n    build: .\n'],
+  ['an anchor', 'x-base: &base { image: nginx }\nservices:\n  a: *base\n  b:\n    <<: *base\n'],
+  ['extends', web('  copy:\n    extends: web\n')],
+  ['only an include', 'include: [other.yaml]\n'],
+  ['a service of an unused profile', web('  debug:\n    profiles: [debug]\n')],
+  ['several documents', `services:\n  web:\n    init: true\n---\n${web()}`],
+  ['a reset', web('  gone: !reset null\nother: !reset null\n')],
+  ['a list that continues without indentation', web('    command: [\n  a,\nb\n]\n')],
+  ['a string that continues without indentation', web('    command: "a\nb: c"\n')],
+  ['a comment right after a quote', web('    command: "a"#b\n')],
+  ['CRLF and a byte order mark', `\uFEFF${web().replaceAll('\n', '\r\n')}`],
+])('leaves a file with %s to Compose', async (_title, compose) => {
+  await expect(check({ compose })).resolves.toBeUndefined();
+});
+
+it('leaves an incomplete file to Compose if other files can complete it', async () => {
+  const compose = 'services:\n  web:\n    init: true\n';
+  const withFile = (name: string) => check({ compose, 'compose-files': gzipSync(name).toString('base64') });
+  await expect(withFile('./docker-compose.override.yml')).resolves.toBeUndefined();
+  await expect(check({ compose, 'compose-env': 'COMPOSE_FILE=a:b' })).resolves.toBeUndefined();
+  await expect(withFile('./nginx.conf')).rejects.toMatchObject({ code: 'parameter' });
+});
