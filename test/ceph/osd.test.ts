@@ -75,7 +75,7 @@ test(
   async () => {
     await shell(`truncate --size 4096 ${disk1}`);
     await expect(lab.api.run('POST', path, { dev: disk1 }, 180)).rejects.toThrow(
-      'reverted: ceph.osd.discard',
+      'reverted temporary and unfinished changes',
     );
     await shell(`truncate --size 10G ${disk1}`);
     expect(await lab.cephJson('osd', 'ls')).toEqual([]);

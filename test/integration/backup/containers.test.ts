@@ -312,7 +312,7 @@ test('takes a snapshot mode backup of a container with a bind mount', async () =
   const script = join(lab.folder, 'kill-worker.sh');
   await writeFile(script, '#!/bin/sh\n[ "$1" != post-restart ] || kill -KILL $PPID\n', { mode: 0o755 });
   const failure = await backUp(vmid, '--mode', 'snapshot', '--script', script).catch(String);
-  expect(failure).toContain('reverted: lxc.drop-moment');
+  expect(failure).toContain('reverted temporary and unfinished changes');
   expect(failure).not.toContain('failed to revert');
   expect(await volumeEntries()).toEqual(before);
   expect(await lab.inside(vmid, 'cat /media/film')).toBe('film');

@@ -44,7 +44,7 @@ test.each(['fail', 'cancel', 'kill', 'kill-after'] as const)(
     expect(await faults.disarm()).toBe('qmp transaction');
     expect(exitstatus).not.toBe('OK');
     expect(log.join('\n')).toMatch(/^froze 1 file system/m);
-    expect(log.join('\n')).toMatch(/^reverted: guest\.thaw/m);
+    expect(log.join('\n')).toMatch(/^reverted temporary and unfinished changes/m);
     await guest.assertThawed();
     expect(await guest.snapshots()).toEqual(['clean']);
   },
@@ -58,7 +58,7 @@ test.each(['stop', 'kill'] as const)(
     await guest.waitForFreezeHook();
     await guest.end(upid, end);
     const { log } = await guest.admin.waitForTask(upid);
-    expect(log.join('\n')).toMatch(/failed to revert: guest\.thaw .* are thawed when it responds again/);
+    expect(log.join('\n')).toMatch(/failed to revert a change .* are thawed when it responds again/);
     expect(await guest.snapshots()).toEqual(['clean']);
     await guest.wakeAgent();
     await guest.assertThawed();

@@ -7,6 +7,7 @@
  *
  * @module-tag safety
  */
+import { parseLogLine } from '@ryokan/server/host/log.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FaultAction, type Faults, prepareFaults } from '../../support/node/faults.ts';
 import { injectFaultAtStep, type OperationName } from '../../support/vm/snapshot-faults.ts';
@@ -55,13 +56,10 @@ const cases: Readonly<Record<OperationName, readonly (readonly [step: string, ac
   ],
 };
 
-const undone = new Set<string>();
-
 for (const [name, steps] of Object.entries(cases) as [OperationName, (typeof cases)[OperationName]][]) {
   test.each(steps)(`${name}: recovers from a fault at '%s' (%s)`, async (step, action) => {
-    const { broken, log } = await injectFaultAtStep(guest, faults, name, step, action);
+    const { broken } = await injectFaultAtStep(guest, faults, name, step, action);
     expect(broken).toBe(step);
-    for (const line of log) undone.add(/^reverted: (\S+)/.exec(line)?.[1] ?? '');
   });
 }
 
@@ -80,7 +78,9 @@ test('a state volume that cannot be removed on resume does not block the next su
   await guest.assertConsistent('after memory that could not be removed');
 });
 
-test('the injected faults exercised every undo action', () => {
+test('the injected faults exercised every undo action', async () => {
+  const lines = (await guest.node.daemonLog()).split('\n').flatMap((text) => parseLogLine(text) ?? []);
+  const undone = new Set(lines.filter(({ msg }) => msg === 'reverted').map(({ undo }) => String(undo)));
   const snapshot = ['abandon', 'abandon-memory', 'end-saving', 'end-removal', 'finish-rollback'];
   const wanted = [...snapshot.map((name) => `snapshot.${name}`), 'suspend.settle', 'suspend.settle-wake'];
   expect([...undone].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());

@@ -139,7 +139,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   const db = new NodeDb(paths.nodeDb);
   db.preallocate();
   const clusterLog = new ClusterLog(db);
-  const undos = new UndoTable(engine, (vmid) => currentIdentity(store, vmid)?.uid);
+  const undos = new UndoTable(engine, (vmid) => currentIdentity(store, vmid)?.uid, log);
   const locks = new NodeLocks(db, options.lockOwner);
   const access = createAccessService({
     store,

@@ -155,7 +155,9 @@ describe('guest removal', () => {
     await expect(remove()).rejects.toThrow('offline');
     await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));
     expect(Object.keys(config())).toEqual(['scsi2']);
-    expect(lines.at(-1)).toMatch(/VM 100 was only partly removed: the storage is offline.*Remove it again/);
+    expect(lines.join('\n')).toMatch(
+      /VM 100 was only partly removed: the storage is offline.*Remove it again/,
+    );
   });
 });
 

@@ -3,13 +3,13 @@
  * was busy. Their records survive a restart in node.db.
  */
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import type { NodeDb } from './node-db.ts';
 import { TaskLogWriter } from './task-log.ts';
 import type { TaskRow } from './tasks.ts';
-import { deferredPrefix, describeUndo, type UndoTable } from './undo.ts';
+import { deferredPrefix, UndoReport, type UndoTable } from './undo.ts';
 
 const retryIntervalMs = 2000;
 
@@ -104,10 +104,10 @@ export class DeferredUndos {
     if (!undos.cluster.isClustered && this.postponedIn(upid) !== 'standalone') {
       // The node has left its cluster and no longer sees the other nodes' guests. It cannot tell which
       // resources those guests use, so the undos are dropped.
+      const tell = new UndoReport(report);
       for (let undo = db.newestUndo(key); undo; undo = db.newestUndo(key)) {
-        report(
-          msg`[task.undoAfterLeave] not reverted, because the node has left its cluster: ${describeUndo(undo)}`,
-        );
+        log.warn({ upid, undo: undo.name, args: undo.args }, 'not reverted');
+        tell.droppedAfterLeave();
         db.removeUndo(undo.seq);
       }
     } else if (!this.isBusy(upid, key)) await undos.runAll(db, key, report, { interrupted: true });

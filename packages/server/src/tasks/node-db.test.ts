@@ -120,7 +120,7 @@ test('runs each undo step once, newest first, and continues after a failure', as
   const lines: string[] = [];
   await table.runAll(db, 't', (line) => lines.push(String(line)));
   expect(ran).toEqual(['b', 'a']);
-  expect(lines.join('\n')).toMatch(/no undo named 'unknown'[\s\S]*no way/);
+  expect(lines.join('\n')).toMatch(/does not know the change[\s\S]*no way/);
   await table.runAll(db, 't', () => {});
   expect(ran).toEqual(['b', 'a']);
 });

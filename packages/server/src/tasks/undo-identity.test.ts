@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { UndoTable, undoRecords } from './undo.ts';
 
 test.each([
-  ['first', 'reverted: drop 100'],
-  ['second', 'not reverted: drop 100: VMID 100 now belongs to another guest'],
+  ['first', 'reverted temporary and unfinished changes'],
+  ['second', 'not reverted: VMID 100 now belongs to another guest'],
 ])('an interrupted undo of the guest "first" that finds the guest "%s" reports: %s', async (later, line) => {
   let uid = 'first';
   const undos = new UndoTable(undefined, () => uid);

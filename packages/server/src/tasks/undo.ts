@@ -1,12 +1,13 @@
 /**
  * Registry of undo steps, which roll back changes to the host. Steps are recorded in node.db by name with
  * plain arguments, so that the daemon can roll back the work of a dead worker. Each step must be idempotent
- * and safe to run when there is nothing to undo.
+ * and safe to run when there is nothing to undo. The names and arguments are internal: only the node's log has them.
  */
-import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { NoQuorumError } from '../config-store/no-quorum-error.ts';
+import type { Logger } from '../host/log.ts';
 import { afterPostponement, TemporaryError, temporaryCause } from './temporary-error.ts';
 
 export interface UndoRecord {
@@ -61,11 +62,6 @@ export class UndoSkipped extends RyokanError {
   }
 }
 
-export const describeUndo = ({
-  name,
-  args: { guestUid: _uid, postponed: _postponed, ...args },
-}: UndoRecord): string => `${name} ${Object.values(args).join(' ')}`;
-
 const isUnavailable = (error: unknown): boolean =>
   error instanceof RyokanError && error.code === 'unavailable';
 
@@ -79,6 +75,55 @@ export const retriedWhileLocked =
       throw isLocked(cause) ? new TemporaryError('locked', textOf(cause), { cause }) : cause;
     });
 
+/** The lines that a rollback adds to a task's log. This class never gets an undo, so it cannot print an internal name. */
+export class UndoReport {
+  private hasReverted = false;
+  private readonly problems = new Set<string>();
+
+  constructor(private readonly write: (line: AnyText) => void) {}
+
+  reverted(): void {
+    this.hasReverted = true;
+  }
+
+  postponed(error: unknown): void {
+    this.problem(msg`[task.revertPostponed] a change will be reverted as soon as possible: ${textOf(error)}`);
+  }
+
+  deferred(): void {
+    this.problem(msg`[task.revertDeferred] changes will be reverted when the cluster has a quorum`);
+  }
+
+  skipped(error: unknown): void {
+    this.problem(msg`[task.revertSkipped] not reverted: ${textOf(error)}`);
+  }
+
+  failed(error: unknown): void {
+    this.problem(msg`[task.revertFailed] failed to revert a change (see the node's log): ${textOf(error)}`);
+  }
+
+  droppedAfterLeave(): void {
+    this.problem(
+      msg`[task.revertDropped] changes were not reverted, because the node has left its cluster. The node's log lists them`,
+    );
+  }
+
+  /** Writes one line for all the changes that were reverted. */
+  end(): void {
+    if (!this.hasReverted) return;
+    this.write(
+      this.problems.size > 0
+        ? msg`[task.revertedOthers] reverted the other changes`
+        : msg`[task.reverted] reverted temporary and unfinished changes`,
+    );
+  }
+
+  private problem(line: Text): void {
+    if (!this.problems.has(String(line))) this.write(line);
+    this.problems.add(String(line));
+  }
+}
+
 export class UndoTable {
   private readonly undos = new Map<string, Undo>();
   private defineMore: (() => Promise<void>) | undefined;
@@ -87,6 +132,7 @@ export class UndoTable {
     readonly cluster: UndoCluster = { isClustered: false, catchUp: async () => {} },
     /** Returns the permanent identity of the guest that has this VMID now. */
     private readonly uidOf: (vmid: number) => string | undefined = () => undefined,
+    private readonly log?: Pick<Logger, 'info' | 'warn'>,
   ) {}
 
   /** Adds the uid of the guest in the argument `vmid`, because the VMID may be reused before the undo runs. */
@@ -150,8 +196,8 @@ export class UndoTable {
         throw error;
       });
     };
+    const tell = new UndoReport(report);
     for (let undo = db.newestUndo(upid); undo; undo = db.newestUndo(upid)) {
-      const what = describeUndo(undo);
       let { args } = undo;
       const { seq, name } = undo;
       const remember = (more: UndoArgs) => {
@@ -161,15 +207,19 @@ export class UndoTable {
       try {
         const context = { interrupted, taskStart, catchUp, remember };
         await afterPostponement(postponement, () => this.run({ name, args }, context));
-        report(msg`[task.undone] reverted: ${what}`);
+        this.log?.info({ upid, undo: name, args }, 'reverted');
+        tell.reverted();
       } catch (error) {
         const temporary = temporaryCause(error);
         if (isRetry && (temporary || (args.postponed !== undefined && isLocked(error)))) return;
+        const note = (outcome: string) =>
+          this.log?.warn({ upid, undo: name, args, reason: messageOf(error) }, outcome);
         if (temporary) {
           postponement = temporary;
           const postponed = this.cluster.isClustered ? 'cluster' : 'standalone';
           db.updateUndo(seq, `${deferredPrefix}${upid}`, { ...args, postponed });
-          report(msg`[task.undoPostponed] will be reverted as soon as possible: ${what}: ${textOf(error)}`);
+          note('postponed an undo');
+          tell.postponed(error);
           continue;
         }
         // The quorum may be back already, so a check of it would not explain this failure.
@@ -179,15 +229,17 @@ export class UndoTable {
         if (isUnavailable(error) && outage) {
           if (isRetry) return;
           db.updateUndo(seq, `${deferredPrefix}${upid}`, args);
-          report(msg`[task.undoDeferred] will be reverted when the cluster has a quorum: ${what}`);
+          note('deferred an undo');
+          tell.deferred();
           continue;
         }
-        if (error instanceof UndoSkipped)
-          report(msg`[task.undoSkipped] not reverted: ${what}: ${textOf(error)}`);
-        else report(msg`[task.notUndone] failed to revert: ${what}: ${textOf(error)}`);
+        note('not reverted');
+        if (error instanceof UndoSkipped) tell.skipped(error);
+        else tell.failed(error);
       }
       db.removeUndo(seq);
     }
+    tell.end();
   }
 
   /** Runs a single undo step. Rejects if the step is unknown or fails. */
@@ -197,7 +249,11 @@ export class UndoTable {
   ): Promise<void> {
     if (!this.has(undo.name)) await this.defineMore?.();
     const act = this.undos.get(undo.name);
-    if (!act) throw new Error(`no undo named '${undo.name}'`);
+    if (!act)
+      throw new RyokanError(
+        'failed',
+        msg`[task.undoUnknown] this version of Ryokan does not know the change`,
+      );
     await act(undo.args, context);
   }
 }
