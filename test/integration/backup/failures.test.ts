@@ -133,6 +133,17 @@ test('cleans up after a backup that is stopped at any point, and locks the guest
   expect((await admin.waitForTask(upid)).exitstatus).toBe('interrupted by signal');
 });
 
+test('saves notes and tags during a backup', async () => {
+  const upid = await startSlowBackup();
+  const config = `${node.path}/qemu/420/config`;
+  await admin.call('PUT', config, { description: 'meanwhile', tags: 'web' });
+  expect(await admin.get(config)).toMatchObject({ description: 'meanwhile', tags: 'web', lock: 'backup' });
+  await admin.call('PUT', config, { delete: 'description,tags' });
+  await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
+  await admin.waitForTask(upid);
+  await expectUnharmed();
+});
+
 test('fails cleanly when the backup server disappears partway through', async () => {
   const server = await TestBackupServer.start(await loadCertificate(join(small, 'pki'), 'backup'));
   const login = { username: server.token, password: server.secret, fingerprint: server.fingerprint };

@@ -18,6 +18,7 @@ import {
   serializeConfigFile,
 } from './config/config-file.ts';
 import { mayHaveSecrets } from './config/config-secrets.ts';
+import { differOnlyInLabels, haveSameLabels, withLabelsOf } from './config/labels.ts';
 import { assertNoUnfinishedRestore } from './config/unfinished-restore.ts';
 import { cancelDiskExpiry } from './disk-expiry.ts';
 
@@ -329,6 +330,47 @@ export async function writeGuest(
   file: GuestConfigFile,
   author: string,
   options: Pick<CommitOptions, 'recordsFact'> = {},
+): Promise<StoredGuest> {
+  const write = (current: StoredGuest) =>
+    writeRevision(
+      store,
+      current,
+      current === guest ? file : withLabelsOf(current.file, file),
+      author,
+      options,
+    );
+  return haveSameLabels(guest.file, file) ? despiteLabelChanges(store, guest, write) : write(guest);
+}
+
+/**
+ * Repeats a commit that has failed only because labels were saved since `guest` was read. During a backup, they are
+ * saved without the guest lock, and that must not keep the backup from restarting or unlocking the guest.
+ */
+export async function despiteLabelChanges<T>(
+  store: ConfigStore,
+  guest: StoredGuest,
+  commit: (current: StoredGuest) => Promise<T>,
+): Promise<T> {
+  try {
+    return await commit(guest);
+  } catch (error) {
+    const isConflict =
+      error instanceof ConflictError || (error instanceof RyokanError && error.code === 'conflict');
+    const place = parseGuestPath(guest.path);
+    if (!isConflict || guest.file.properties.lock !== 'backup' || !place || !store.get(guest.path))
+      throw error;
+    const current = readGuest(store, place.type, place.node, place.vmid);
+    if (current.revision === guest.revision || !differOnlyInLabels(guest.file, current.file)) throw error;
+    return despiteLabelChanges(store, current, commit);
+  }
+}
+
+async function writeRevision(
+  store: ConfigStore,
+  guest: StoredGuest,
+  file: GuestConfigFile,
+  author: string,
+  options: Pick<CommitOptions, 'recordsFact'>,
 ): Promise<StoredGuest> {
   const text = serializeConfigFile(file, parseGuestPath(guest.path)?.type);
   const digests = digestsOf(store, text);

@@ -18,7 +18,7 @@ import { isFrozen } from '../../host/process/activity.ts';
 import { cgroupMounts, createGuestCgroup } from '../../host/process/cgroup.ts';
 import type { ConfigRules, StartOptions } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { claimPath, type GuestType, guestLabel, readGuest } from './guest-store.ts';
+import { claimPath, despiteLabelChanges, type GuestType, guestLabel, readGuest } from './guest-store.ts';
 import { fenceDisks, hasDueFence } from './storage-fencing.ts';
 
 export const resourcesPath = catalog.haResources.path();
@@ -94,13 +94,15 @@ export async function beginEpoch(
 ): Promise<number> {
   const guest = readGuest(store, type, settings.node, vmid);
   try {
-    return await store.commit(
-      [
-        { path: guest.path, revision: guest.revision },
-        { path: claimPath(vmid), revision: previous },
-      ],
-      [{ path: claimPath(vmid), text: `${type} ${settings.node}\n` }],
-      { author: 'ha' },
+    return await despiteLabelChanges(store, guest, ({ path, revision }) =>
+      store.commit(
+        [
+          { path, revision },
+          { path: claimPath(vmid), revision: previous },
+        ],
+        [{ path: claimPath(vmid), text: `${type} ${settings.node}\n` }],
+        { author: 'ha' },
+      ),
     );
   } catch (error) {
     if (!(error instanceof ConflictError)) throw error;

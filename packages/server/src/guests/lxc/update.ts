@@ -7,12 +7,18 @@ import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { unmaskChange } from '../core/config/config-change.ts';
 import type { ConfigChange } from '../core/config/config-file.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
+import { saveLabelsDuringBackup } from '../core/config/labels-during-backup.ts';
 import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
 import { removeDroppedVolumes } from '../core/owned-volumes.ts';
-import { assertVariablesSupported, type VariableEdits, withVariableEdits } from './application/variables.ts';
+import {
+  assertVariablesSupported,
+  editsVariables,
+  type VariableEdits,
+  withVariableEdits,
+} from './application/variables.ts';
 import { requireLxcConfig } from './config.ts';
 import { applyPending, droppedVolumes, isVolumeKey, mergeChange, volumeOf } from './config-change.ts';
 import { applyToRunning } from './hotplug/apply.ts';
@@ -41,20 +47,25 @@ export async function updateContainer(
   options: UpdateOptions,
   context: ChangeContext,
 ): Promise<HotplugProblems> {
+  if (await savedBesideBackup(services, vmid, options)) return {};
   return lockForConfigChange(services, { type: 'lxc', vmid }, options.change, isVolumeKey, () =>
     applyUpdate(services, vmid, options, context),
   );
 }
 
 /** Dry-run variant of `updateContainer`. Volume creation and removal are only reported. */
-export function planContainerUpdate(
+export async function planContainerUpdate(
   services: GuestServices,
   vmid: number,
   options: UpdateOptions,
 ): Promise<HotplugProblems> {
+  if (await savedBesideBackup(services, vmid, options)) return {};
   const quiet = { log() {}, warn() {}, undo() {}, signal: new AbortController().signal };
   return applyUpdate(services, vmid, options, quiet);
 }
+
+const savedBesideBackup = async (services: GuestServices, vmid: number, options: UpdateOptions) =>
+  !editsVariables(options.variables ?? {}) && saveLabelsDuringBackup(services, 'lxc', vmid, options);
 
 async function applyUpdate(
   services: GuestServices,

@@ -9,6 +9,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { unmaskChange } from '../core/config/config-change.ts';
 import type { ConfigChange } from '../core/config/config-file.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
+import { saveLabelsDuringBackup } from '../core/config/labels-during-backup.ts';
 import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
@@ -61,6 +62,7 @@ export async function updateVm(
   context: ChangeContext,
 ): Promise<HotplugProblems> {
   const { store } = services;
+  if (await saveLabelsDuringBackup(services, 'qemu', vmid, options)) return {};
   return lockForConfigChange(services, { type: 'qemu', vmid }, options.change, isVolumeKey, async () => {
     const guest = requireChangeableVm(services, vmid, options);
     const running = isRunning(services.paths, vmid);
@@ -91,6 +93,7 @@ export async function planUpdate(
   options: UpdateOptions,
   bypassesTrash = false,
 ): Promise<void> {
+  if (await saveLabelsDuringBackup(services, 'qemu', vmid, options)) return;
   const guest = requireChangeableVm(services, vmid, options);
   planVolumes(options.change.set);
   const running = isRunning(services.paths, vmid);

@@ -104,6 +104,7 @@ export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntr
   const unlessTemplate = (entries: MenuEntry[]) => (state.template ? [] : entries);
   const ifStorage = (entries: MenuEntry[]) =>
     hasAreaPrivilege('storage', 'Datastore.AllocateSpace') ? entries : [];
+  const despiteBackup = state.lock === 'backup' ? { reason: undefined } : {};
   const editTags = () => setGuestDialog({ guests: [guest], action: 'tags' });
   return [
     ...unlessTemplate(
@@ -113,7 +114,11 @@ export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntr
     // Like a clone, a backup needs an unlocked guest or template on a node that is online.
     ...ifStorage(entry('clone', form('backup', 'guest.backUp'), 'VM.Backup')),
     ...entry('edit', form('rename', 'guest.rename'), 'VM.Config.Options'),
-    ...entry('edit', { key: 'tags', label: t('guest.tags'), onClick: editTags }, 'VM.Config.Options'),
+    ...entry(
+      'edit',
+      { key: 'tags', label: t('guest.tags'), onClick: editTags, ...despiteBackup },
+      'VM.Config.Options',
+    ),
     ...(state.template ? entry('clone', form('clone')) : ifStorage(entry('clone', form('clone')))),
     ...(options.nodes > 1 ? entry('migrate', form('migrate')) : []),
     ...unlessTemplate(ifStorage(entry('clone', form('saveImage', 'guest.saveImage')))),

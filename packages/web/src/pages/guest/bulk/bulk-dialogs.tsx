@@ -194,7 +194,7 @@ function BackupDialog({ guests: selected, onClose }: Props) {
     // Like a clone, a backup needs an unlocked guest or template on a node that is online.
     action: 'clone',
     privileges: ['VM.Backup'],
-    awaitedLocks: ['backup', 'migrate'],
+    allowedLocks: ['backup', 'migrate'],
   });
   return (
     <BackupForm
@@ -220,6 +220,7 @@ function TagDialog({ guests: selected, onClose }: Props) {
   const t = useT();
   const { eligible: guests, skipped } = useEligible(selected, {
     action: 'edit',
+    allowedLocks: ['backup'],
     privileges: ['VM.Config.Options'],
   });
   const { rows } = useResources();

@@ -18,18 +18,18 @@ export function useCurrentGuests(selected: readonly Guest[]) {
 
 /**
  * Splits a selection by the rule of `action` and by `privileges`, of which one is enough. The server waits for the
- * end of the locks in `awaitedLocks`, so they are no obstacle.
+ * end of the locks in `allowedLocks` or works despite them, so they are no obstacle.
  */
 export function useEligible(
   selected: readonly Guest[],
-  rule: { action?: GuestAction; privileges: readonly string[]; awaitedLocks?: readonly string[] },
+  rule: { action?: GuestAction; privileges: readonly string[]; allowedLocks?: readonly string[] },
 ) {
   const can = useCan();
   return partition(useCurrentGuests(selected).guests, (guest) => {
     if (!rule.privileges.some((privilege) => canOnGuest(can, guest, privilege)))
       return translate('reason.noPermission');
     const state = guestState(guest);
-    if (!rule.action || rule.awaitedLocks?.includes(state.lock ?? '')) return undefined;
+    if (!rule.action || rule.allowedLocks?.includes(state.lock ?? '')) return undefined;
     const { reason } = guestAction(rule.action, state);
     return reason && reasonText(reason.key, state.lock, translate);
   });
