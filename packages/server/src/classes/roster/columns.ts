@@ -82,7 +82,20 @@ export function mapColumns(columns: readonly Column[], rowCount: number, options
     questions.push(
       msg`[roster.unknownColumns] It is not clear which column has the members. Choose the column of the login (--login-column) or of another field: ${listOf(columns)}`,
     );
-  return { fields, questions, warnings: questions.length > 0 ? [] : unusedColumns(columns, fields) };
+  if (questions.length > 0) return { fields, questions, warnings: [] };
+  const isOrderKnown = hasHeader || [options['family-column'], options['given-column']].some(Boolean);
+  const warnings = [...(isOrderKnown ? [] : nameOrder(columns, fields)), ...unusedColumns(columns, fields)];
+  return { fields, questions, warnings };
+}
+
+/** Without a header, nothing tells `Ann,Lee` from `Lee, Ann`. */
+function nameOrder(columns: readonly Column[], fields: Columns): Text[] {
+  const of = (field: RosterField) => columns.filter(({ index }) => index === fields.get(field));
+  const [given, family] = [of('given'), of('family')];
+  if (!given[0] || !family[0] || family[0].values.some(writesFamilyFirst)) return [];
+  return [
+    msg`[roster.nameOrder] ${listOf(given)} is read as the given name, and ${listOf(family)} as the family name. If they are swapped, choose the columns (--family-column, --given-column)`,
+  ];
 }
 
 const isBefore = (a: RosterField, b: RosterField) => rosterFields.indexOf(a) < rosterFields.indexOf(b);

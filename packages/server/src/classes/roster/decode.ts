@@ -3,6 +3,7 @@ import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { RosterEncoding } from '@ryokan/api/schema/pools/roster.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { headingOf } from './header.ts';
 import { excerpt } from './row.ts';
 
 /** The encodings that jschardet may choose from, by the names that it reports. */
@@ -30,21 +31,43 @@ export async function decodeRoster(
 ): Promise<{ text: string; warning?: Text }> {
   const encoding = chosen ?? (await detectEncoding(bytes));
   const text = decodeText(bytes, encoding);
-  const isGuessed = !chosen && encoding === 'windows-1252';
-  const isGarbled =
-    isGuessed &&
-    (garbledWestern.test(text) || decodeText(bytes, await detectAmong(bytes, latinCodePages)) !== text);
-  if (!encoding || isGarbled || (chosen && /[\0\ufffd]/.test(text)))
+  const isGuessed = !chosen && (encoding === 'windows-1252' || encoding === 'shift_jis');
+  const western = isGuessed ? decodeText(bytes, 'windows-1252') : '';
+  const looksWestern = isGuessed && !garbledWestern.test(western);
+  const isGarbled = chosen ? /[\0\ufffd]/.test(text) : encoding === 'windows-1252' && !looksWestern;
+  if (!encoding || isGarbled)
     throw new RyokanError(
       'parameter',
       msg`[roster.encoding] the file cannot be read as text. Choose its encoding (--roster-encoding), or in Excel, choose File > Save As and the file type 'CSV UTF-8'`,
     );
-  const example = isGuessed && text.split(/[\s,;|"]/).find((word) => /\P{ASCII}/u.test(word));
+  if (!isGuessed) return { text };
+  const words = wordsOf(text).filter((word) => /\P{ASCII}/u.test(word));
+  // Only the right encoding gives a Japanese heading.
+  if (words.some(headingOf)) return { text };
+  if (looksWestern) {
+    const rival = encoding === 'shift_jis' ? encoding : await detectAmong(bytes, latinCodePages);
+    assertSameReading(western, decodeText(bytes, rival), rival?.toLowerCase() ?? 'utf-8');
+  }
+  const [example] = words;
   if (!example) return { text };
+  const name = encoding === 'shift_jis' ? 'Shift JIS' : 'Windows-1252';
   return {
     text,
-    warning: msg`[roster.guessedEncoding] The file is read as Windows-1252. If '${excerpt(example)}' or another name is misspelled, choose the encoding (--roster-encoding)`,
+    warning: msg`[roster.guessedEncoding] The file is read as ${name}. If '${excerpt(example)}' or another name is misspelled, choose the encoding (--roster-encoding)`,
   };
+}
+
+const wordsOf = (text: string): string[] => text.split(/[\s,;|"]/);
+
+/** Shows the user a word in both encodings, because the bytes do not tell which is right. */
+function assertSameReading(western: string, other: string, otherEncoding: string): void {
+  if (western === other) return;
+  const [first, second] = [wordsOf(western), wordsOf(other)];
+  const at = first.findIndex((word, index) => word !== second[index]);
+  throw new RyokanError(
+    'parameter',
+    msg`[roster.whichEncoding] the encoding of the file is not clear: windows-1252 gives '${excerpt(first[at] ?? '')}', and ${otherEncoding} gives '${excerpt(second[at] ?? '')}'. Choose the encoding (--roster-encoding)`,
+  );
 }
 
 /** Returns undefined for binary data. */

@@ -1,4 +1,4 @@
-/** Proposes the header of a roster by the headings that it knows, in English or Japanese. */
+/** Proposes the header of a roster by the headings that it knows, mostly in English and Japanese. */
 import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 import { filledCells, isTitle, looksLikeEmail, looksLikeNumber, type Row } from './row.ts';
 
@@ -23,8 +23,8 @@ const headings: readonly (readonly [Heading, RegExp])[] = [
     'email',
     /^(?:student|school|学生|学内|大学)?(?:e?mail(?:address|アドレス)?|(?:e|電子)?メール(?:アドレス)?|メアド)\d?$/,
   ],
-  ['family', /^(?:(?:last|family|sur)name|(?:氏名|名前)?姓|氏|[名苗]字)$/],
-  ['given', /^(?:(?:first|given|fore)names?|(?:氏名|名前)?名)$/],
+  ['family', /^(?:(?:last|family|sur|nach|familien)name|(?:氏名|名前)?姓|氏|[名苗]字)$/],
+  ['given', /^(?:(?:first|given|fore|vor)names?|(?:氏名|名前)?名)$/],
   [
     'name',
     /^(?:(?:full|display|student|member|participant)?s?names?|student|member|participant|(?:学生|生徒|受講[者生]|履修者|参加者|社員|漢字)(?:氏?名)?|氏名(?:漢字)?|お?名前|姓名|表示名|フルネーム)$/,

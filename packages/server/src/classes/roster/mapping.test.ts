@@ -96,9 +96,15 @@ describe('the proposal for a roster', () => {
     ],
     [
       'Apellidos;Nombre\nLopez;Jose',
-      'apellidos.nombre lopez.jose ?firstIsMember',
+      'apellidos.nombre lopez.jose ?nameOrder ?firstIsMember',
       { 'header-row': 0 },
-      'apellidos.nombre lopez.jose',
+      'apellidos.nombre lopez.jose ?nameOrder',
+    ],
+    [
+      'Lee, Ann\nKim, Bo',
+      'lee.ann kim.bo ?nameOrder ?firstIsMember',
+      { 'header-row': 0, 'family-column': 'A', 'given-column': 'B' },
+      'ann.lee bo.kim',
     ],
     ['Name,Partner\nA B,C D\nE F,G H', 'a.b e.f ?unusedColumns', { 'name-column': 'B' }, 'c.d g.h'],
     ['alee bkim cito', '!maybeSeveral1', { 'keep-rows': '1' }, 'alee.bkim.cito'],

@@ -46,6 +46,8 @@ describe('parseRoster', () => {
 
   it.each([
     ['Last name,First name\nO’Neil,Zoë', ['zoe.oneil=Zoë O’Neil']],
+    ['Nachname;Vorname\nLee;Ann', ['ann.lee=Ann Lee']],
+    ['Name;Vorname\nLee;Ann', ['ann.lee=Ann Lee']],
     ['Name,Surname\nAnn,Lee', ['ann.lee=Ann Lee']],
     ['Name\nLee, Ann\nKim, Bo', ['lee.ann=Lee, Ann', 'kim.bo=Kim, Bo']],
     ['Name, Email\n"Lee, Ann", "Ann+x@example.org"', ['ann.x=Lee, Ann']],
@@ -84,10 +86,31 @@ describe('parseRoster', () => {
 
   it('asks for the encoding of a Windows-1250 file, and names the guess for a Western one', async () => {
     const file = Buffer.from('Login;Name\ns1;\xa3ukasz Wi\x9cniewski\ns2;Pawe\xb3 D\xb9browski', 'latin1');
-    expect(await errorsOf(file)).toEqual([[undefined, 'roster.encoding']]);
+    expect(await errorsOf(file)).toEqual([[undefined, 'roster.whichEncoding']]);
     expect(await membersOf(file, 'windows-1250')).toEqual(['s1=Łukasz Wiśniewski', 's2=Paweł Dąbrowski']);
     const { warnings } = await read(Buffer.from('Name\nRenée Müller', 'latin1'));
     expect(warnings.map(({ message }) => message.text)).toEqual([expect.stringContaining("'Renée'")]);
+  });
+
+  it.each(['Óscar Peña', 'Íñigo Núñez', 'Ángel Ibáñez', 'José Muñoz', 'María García'])(
+    'shows the spelling of %s in a warning or a question',
+    async (name) => {
+      for (const start of ['', 'login;name\ns1;']) {
+        const { members, errors, warnings } = await read(Buffer.from(start + name, 'latin1'));
+        expect(members.map((member) => member.name)).toEqual(errors.length > 0 ? [] : [name]);
+        const [problem] = [...errors, ...warnings];
+        expect(problem?.message.text).toMatch(new RegExp(`1252.* '(${name.replace(' ', '|')})'`));
+      }
+    },
+  );
+
+  it('names the guess of Shift JIS unless a heading proves it', async () => {
+    const warningsOf = async (text: string) =>
+      (await read(shiftJis(text))).warnings.map(({ message }) => message.text);
+    expect(await warningsOf('氏名\n山田 太郎\n佐藤 花子')).toEqual([]);
+    expect(await warningsOf('Name\n山田 太郎\n佐藤 花子')).toEqual([
+      expect.stringContaining("Shift JIS. If '山田'"),
+    ]);
   });
 
   it.each(rosterEncodings.filter((name) => !name.startsWith('utf-16')))('can decode %s', async (encoding) =>

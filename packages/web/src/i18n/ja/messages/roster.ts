@@ -13,7 +13,11 @@ export const roster = {
   'roster.firstIsMember':
     '{0} 行目はメンバーとして読み込まれます: {1}。見出しの場合は、見出しの行に指定してください (--header-row)',
   'roster.guessedEncoding':
-    'ファイルを Windows-1252 として読み込みます。「{0}」などの氏名が文字化けしている場合は、文字コードを指定してください (--roster-encoding)',
+    'ファイルを {0} として読み込みます。「{1}」などの氏名が文字化けしている場合は、文字コードを指定してください (--roster-encoding)',
+  'roster.whichEncoding':
+    'ファイルの文字コードを判別できません。windows-1252 では「{0}」、{1} では「{2}」になります。文字コードを指定してください (--roster-encoding)',
+  'roster.nameOrder':
+    '{0} を名、{1} を姓として読み込みます。逆の場合は、姓と名の列を指定してください (--family-column、--given-column)',
   'roster.hiddenRows':
     '次の行はブックで非表示になっているため、除外されます: {0}。メンバーの行は、メンバーに含めてください (--keep-rows)',
   'roster.maybeList':
