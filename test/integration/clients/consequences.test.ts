@@ -97,6 +97,9 @@ test('attributes a backup to the removed guest, and names the guest that a resto
   await admin.run('POST', `${node.path}/vzdump`, { vmid: '101', storage: 'local' });
   await admin.call('PUT', '/access/acl', { path: '/vms/101', users: 'admin@pve', roles: 'Administrator' });
   await expectAsNamed('DELETE', vm(101));
+  expect(await admin.get(`${node.path}/storage/local/former-guests?vmid=101`)).toMatchObject([
+    { guest: 'VM 101 (db)' },
+  ]);
   await createVm(101, 'wiki');
   const former = await admin.get<{ volid: string }[]>(`${node.path}/storage/local/former-guests`);
   expect(former).toMatchObject([{ guest: 'removed VM 101 (db)' }]);

@@ -97,7 +97,7 @@ export const backupFormerGuests = defineMethod({
   id: 'backup.formerGuests',
   verb: 'GET',
   path: '/nodes/{node}/storage/{storage}/former-guests',
-  description: 'Lists the backups of removed guests whose VMID belongs to another guest now.',
+  description: 'Names the guests in the backups whose VMID is unused or belongs to another guest now.',
   params: Type.Object({ node: Node(), storage: StorageId(), vmid: Optional(Vmid()) }),
   returns: Type.Array(
     Type.Object({

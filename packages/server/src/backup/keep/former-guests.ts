@@ -1,13 +1,14 @@
-/** Names the guest in a backup whose VMID belongs to another guest now. */
-import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
+/** Names the guest in a backup whose VMID is unused or belongs to another guest now. */
+import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestLabel } from '../../guests/core/guest-store.ts';
+import { guestLabel, guestOwner } from '../../guests/core/guest-store.ts';
 import { uidTime } from '../../guests/core/identity.ts';
 import { guestName } from '../../guests/guest-name.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withBackup } from '../core/source.ts';
 import { strategyFor } from '../strategies.ts';
+import { versionOf } from './backup-facts.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage'>;
@@ -33,13 +34,27 @@ export async function formerGuests(
   const names = new Map<string, AnyText>();
   await mapConcurrent(older.length, 4, async (index) => {
     const backup = older[index];
-    if (!backup?.vmid || !(await owners.isOfOtherGuest(backup))) return;
-    const name = await nameIn(services, backup.volid, signal).catch(() => undefined);
+    if (!backup?.vmid) return;
+    const isReused = guestOwner(services.store, backup.vmid) !== undefined;
+    if (isReused && !(await owners.isOfOtherGuest(backup))) return;
+    const name = await nameOf(services, backup, signal).catch(() => undefined);
     const label = guestLabel(isVmBackup(backup.volid) ? 'qemu' : 'lxc');
     const guest = `${label} ${backup.vmid}${name ? ` (${name})` : ''}`;
-    names.set(backup.volid, msg`[consequence.removedGuest] removed ${guest}`);
+    // The guest of an unused VMID may be alive in another cluster that shares the storage.
+    names.set(backup.volid, isReused ? msg`[consequence.removedGuest] removed ${guest}` : guest);
   });
   return names;
+}
+
+/** Like `nameIn`, but uses the index of backups. */
+async function nameOf(services: Services, backup: OwnedBackup, signal: AbortSignal): Promise<string> {
+  const { storage, name: file } = parseVolumeId(backup.volid);
+  const [index, version] = [services.storage.backupIndex?.(storage), versionOf(backup)];
+  const known = index?.lookup<{ name: string }>('guest name')(file, version);
+  if (known) return known.name;
+  const name = (await nameIn(services, backup.volid, signal)) ?? '';
+  index?.record('guest name', file, version, { name });
+  return name;
 }
 
 function nameIn({ storage }: Services, volid: string, signal: AbortSignal): Promise<string | undefined> {
