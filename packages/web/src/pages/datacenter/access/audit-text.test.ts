@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { loadTexts, switchLanguage } from '../../../i18n/index.ts';
+import { loadTexts, switchLanguage, translate } from '../../../i18n/index.ts';
 import { allParts } from '../../../i18n/parts.ts';
-import { describeCall } from './audit-text.ts';
+import { describeCall, resultBadge } from './audit-text.ts';
 
 beforeAll(async () => {
   vi.stubGlobal('document', { documentElement: {} });
@@ -55,4 +55,12 @@ test('describes a task that was refused, and so has no UPID', () => {
   });
   expect(text).toMatch(/^VM 100 – /);
   expect(details).toBe('snapname: before');
+});
+
+test('labels a task as started, because its outcome is not in the record', () => {
+  const upid = 'UPID:pve1:00000001:00000001:00000001:qmstart:100:root@pam:';
+  const { tone, label } = resultBadge({ result: 'ok', upid });
+  expect([tone, translate(label)]).toEqual(['info', 'Started']);
+  expect(resultBadge({ result: 'ok' }).tone).toBe('good');
+  expect(resultBadge({ result: 'failed', upid }).tone).toBe('bad');
 });

@@ -18,6 +18,19 @@ export const verbWords = {
   GET: 'audit.do.view',
 } as const satisfies Record<string, PlainKey>;
 
+export const resultKeys = {
+  ok: 'audit.result.ok',
+  refused: 'audit.result.refused',
+  failed: 'audit.result.failed',
+} as const;
+const tones = { ok: 'good', refused: 'warn', failed: 'bad' } as const;
+
+/** The record of a task is written when the task starts, and the task can still fail. */
+export const resultBadge = ({ result, upid }: Pick<ResultOf<typeof auditList>[number], 'result' | 'upid'>) =>
+  result === 'ok' && upid
+    ? ({ tone: 'info', label: 'audit.result.started' } as const)
+    : { tone: tones[result], label: resultKeys[result] };
+
 /** The parameters that name a new object, which has no path yet. */
 const nameParams = 'userid groupid roleid poolid id name sid vnet zone subnet iface realm'.split(' ');
 

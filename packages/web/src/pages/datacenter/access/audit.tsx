@@ -17,20 +17,14 @@ import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { describeCall, verbWords } from './audit-text.ts';
+import { describeCall, resultBadge, resultKeys, verbWords } from './audit-text.ts';
 
 type Row = ResultOf<typeof auditList>[number];
 type Verdict = ResultOf<typeof auditVerify>;
 
 const results = ['ok', 'refused', 'failed'] as const;
-const resultKeys = {
-  ok: 'audit.result.ok',
-  refused: 'audit.result.refused',
-  failed: 'audit.result.failed',
-} as const;
 const methods = ['POST', 'PUT', 'DELETE', 'GET'] as const;
 const maxRecords = 500;
-const tones = { ok: 'good', refused: 'warn', failed: 'bad' } as const;
 
 export default function Audit() {
   const t = useT();
@@ -78,13 +72,10 @@ export default function Audit() {
               key: 'result',
               title: t('word.result'),
               width: 'min(8rem, 23vw)',
-              // The record is written when the task starts, and the task can still fail.
-              render: ({ result: outcome, upid }) =>
-                outcome === 'ok' && upid ? (
-                  <Badge tone="info">{t('audit.result.started')}</Badge>
-                ) : (
-                  <Badge tone={tones[outcome]}>{t(resultKeys[outcome])}</Badge>
-                ),
+              render: (row) => {
+                const { tone, label } = resultBadge(row);
+                return <Badge tone={tone}>{t(label)}</Badge>;
+              },
             },
           ]}
           empty={<Empty title={t('audit.nothing')} />}
