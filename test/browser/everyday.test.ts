@@ -127,6 +127,20 @@ test("saving notes is refused once after another user's notes, but not after ano
   await expect.poll(stored, patience).toBe('mine');
 });
 
+test("saving the datacenter's notes is refused once after another user's notes", async () => {
+  const stored = async () =>
+    (await admin.get<{ description?: string }>('/cluster/options')).description?.trim();
+  await open('/datacenter/options?edit=description');
+  await page.getByRole('dialog').getByRole('textbox').fill('mine');
+  await admin.call('PUT', '/cluster/options', { description: 'theirs' });
+  const save = page.getByRole('dialog').getByRole('button', { name: 'Save', exact: true });
+  await save.click();
+  await textOf('[role=dialog]').toMatch(/Saving replaces this version.*theirs/s);
+  expect(await stored()).toBe('theirs');
+  await save.click();
+  await expect.poll(stored, patience).toBe('mine');
+});
+
 test('the address of the gateway gets a warning', async () => {
   expect(await admin.get(`${node.path}/address-check?address=10.77.0.1&bridge=vmbr0`)).toMatchObject({
     warning: expect.stringContaining('address of the gateway'),

@@ -2,6 +2,7 @@
 export const datacenterOptions = {
   'dc.option': 'Option',
   'dc.edit': 'Edit: {{option}}',
+  'dc.changed': 'The option was changed while you were editing. Saving replaces this value:',
   'dc.saved': 'Saved: {{option}}',
   'dc.reset': 'Reset to default',
   'dc.unlimited': 'No limit',

@@ -2,6 +2,7 @@
 export const datacenterOptions = {
   'dc.option': 'オプション',
   'dc.edit': '編集: {{option}}',
+  'dc.changed': '編集中にオプションが変更されました。保存すると、次の値は上書きされます。',
   'dc.saved': '保存しました: {{option}}',
   'dc.reset': '既定値に戻す',
   'dc.unlimited': '無制限',

@@ -4,9 +4,13 @@ import { useState } from 'react';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** A digest alone would also refuse the notes after a change of any other option. */
-export function useNotesGuard() {
+/** A digest alone would also refuse the notes after a change of any other option. `wording` is for a text other than notes. */
+export function useNotesGuard(wording?: { readonly title: string; show(stored: string): string }) {
   const t = useT();
+  const { title, show } = wording ?? {
+    title: t('notes.changed'),
+    show: (stored: string) => (stored.trim() ? stored : t('notes.empty')),
+  };
   const [conflicting, setConflicting] = useState<string>();
   return {
     /** Throws a conflict unless the user has seen `stored`, either as `original` or in `notice`. */
@@ -18,8 +22,8 @@ export function useNotesGuard() {
     reset: () => setConflicting(undefined),
     notice:
       conflicting === undefined ? null : (
-        <Alert isInline variant="warning" title={t('notes.changed')}>
-          <p className="ry-notes">{conflicting.trim() ? conflicting : t('notes.empty')}</p>
+        <Alert isInline variant="warning" title={title}>
+          <p className="ry-notes">{show(conflicting)}</p>
         </Alert>
       ),
   };

@@ -3,13 +3,22 @@ import { optionText } from '@ryokan/api/methods/cluster/cluster-option-results.t
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { requestOf, sendRequests } from '../../../api/request.ts';
+import { api } from '../../../api/session.ts';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { schemaProblem } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
+import { useNotesGuard } from '../../guest/notes-guard.tsx';
 import { type OptionKey, options, storedOnly, type Values } from './option-list.ts';
-import { type OptionField, presetOf, readOption, shownFields, writeOption } from './option-values.ts';
+import {
+  type OptionField,
+  presetOf,
+  readOption,
+  shownFields,
+  withoutPassword,
+  writeOption,
+} from './option-values.ts';
 
 export type StoredOptions = Readonly<Partial<Record<OptionKey, unknown>>> & { readonly digest?: string };
 
@@ -25,12 +34,21 @@ export function OptionDialog(props: { name: OptionKey; stored: StoredOptions; on
   const { label, help } = options[name];
   const isMissing = (field: OptionField) => field.isRequired && presetOf(field) === '' && text !== '';
   const fields = shownFields(form, values);
-  // The digest covers all options. Only a change to this one since the dialog opened is a conflict.
-  const { digest } = optionText(stored[name]) === before ? stored : opened;
-  const requestFor = (next: string) =>
+  const guard = useNotesGuard(
+    name === 'description'
+      ? undefined
+      : {
+          title: t('dc.changed'),
+          show: (value) => (name === 'http_proxy' ? withoutPassword(value) : value) || t('word.notSet'),
+        },
+  );
+  const requestFor = (next: string, digest = stored.digest) =>
     requestOf(clusterOptionsSet, { ...(next === '' ? { delete: name } : { [name]: next }), digest });
   const save = async (next: string) => {
-    await sendRequests(requestFor(next));
+    // The digest covers all options. Only a change to this one since the dialog opened is a conflict.
+    const present: StoredOptions = await api.call(clusterOptionsGet, {});
+    guard.assertSeen(before, optionText(present[name]));
+    await sendRequests(requestFor(next, present.digest));
     await invalidate(clusterOptionsGet);
     toast({ variant: 'success', title: t('dc.saved', { option: t(label) }) });
   };
@@ -44,6 +62,7 @@ export function OptionDialog(props: { name: OptionKey; stored: StoredOptions; on
       onSubmit={async () => (text === writeOption(form, form.values) ? undefined : save(text))}
       onClose={props.onClose}
     >
+      {guard.notice}
       {form.members && help ? <p className="ry-subtle">{t(help)}</p> : null}
       {fields.map((field) => (
         <MemberField
