@@ -1,8 +1,6 @@
 /** Starts snapshot jobs and records their results. */
 
-import { textOf } from '@ryokan/api/errors.ts';
 import { nodeSnapshotJobRun } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
-import { withTexts } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../backup/core/services.ts';
 import { starterParam, startOnNodes } from '../backup/take/job-runs/run-now.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
@@ -11,43 +9,19 @@ import {
   completeRecords,
   countByNode,
   missedRunTime,
-  type NodeRecord,
-  recordRun,
-  resultOfTask,
+  type Run,
+  recordIfPresent,
+  startTrackedRun,
 } from '../tasks/jobs/history.ts';
 import type { JobType } from '../tasks/jobs/job-scheduler.ts';
 import { jobs } from '../tasks/jobs/jobs.ts';
 import { jobUser } from '../tasks/tasks.ts';
 import { guestsOfJob, snapshotJobSection } from './jobs.ts';
 
-/** One run, with the guests that the job selected at its start. */
-type Run = Pick<NodeRecord, 'time' | 'guests'>;
-
 export const runAt = ({ store }: BackupServices, job: Section, time: number): Run => ({
   time,
   guests: countByNode(guestsOfJob(store, job)),
 });
-
-async function record(services: BackupServices, job: Section, result: NodeRecord): Promise<void> {
-  if (jobs(services.store, snapshotJobSection).some(({ id }) => id === job.id))
-    await recordRun(services, job, result);
-}
-
-/** Records the start of this node's task, and its result in the background. */
-export async function trackRun(
-  services: BackupServices,
-  job: Section,
-  run: Run,
-  upid: string,
-): Promise<void> {
-  await record(services, job, { ...run, upid, status: 'running' });
-  services.tasks
-    .wait(upid)
-    .then((task) => record(services, job, { ...run, upid, ...resultOfTask(task) }))
-    .catch((err: unknown) =>
-      services.log.warn({ err, job: job.id }, 'the result of a snapshot job is unknown'),
-    );
-}
 
 /** Returns the UPID, or null if only other nodes have work. A job without any guest runs, and ends with a warning. */
 async function startHere(
@@ -59,17 +33,12 @@ async function startHere(
   const { node } = services.settings;
   const nodes = Object.keys(run.guests);
   if (nodes.length > 0 && !nodes.includes(node)) {
-    await record(services, job, { ...run, status: 'skipped' });
+    await recordIfPresent(services, job, { ...run, status: 'skipped' });
     return null;
   }
-  try {
-    const upid = await services.tasks.start(nodeSnapshotJobRun, { node, id: job.id }, jobUser(startedBy));
-    await trackRun(services, job, run, upid);
-    return upid;
-  } catch (error) {
-    await record(services, job, { ...run, status: 'failed', ...withTexts({ problem: textOf(error) }) });
-    throw error;
-  }
+  return startTrackedRun(services, job, run, () =>
+    services.tasks.start(nodeSnapshotJobRun, { node, id: job.id }, jobUser(startedBy)),
+  );
 }
 
 export function startSnapshotJob(
@@ -110,7 +79,7 @@ export function snapshotJobType(services: BackupServices): JobType {
     recover: () => completeRecords(services, jobs(store, snapshotJobSection)),
     async missed(job, dueMs) {
       const run = runAt(services, job, missedTime(job, dueMs));
-      if (run.guests[node]) await record(services, job, { ...run, status: 'missed' });
+      if (run.guests[node]) await recordIfPresent(services, job, { ...run, status: 'missed' });
     },
   };
 }

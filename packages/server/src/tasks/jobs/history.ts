@@ -96,6 +96,46 @@ export async function recordRun(
   }
 }
 
+/** One run, with the guests that the job selected at its start. */
+export type Run = Pick<NodeRecord, 'time' | 'guests'>;
+
+/** Like `recordRun`, but leaves no record behind if the job has been removed during the run. */
+export async function recordIfPresent(
+  services: HistoryServices,
+  job: Section,
+  record: NodeRecord,
+): Promise<void> {
+  if (jobsOfType(services.store, job.type).some(({ id }) => id === job.id))
+    await recordRun(services, job, record);
+}
+
+/** Records the start of this node's task, and its result in the background. */
+export async function trackRun(services: TaskServices, job: Section, run: Run, upid: string): Promise<void> {
+  await recordIfPresent(services, job, { ...run, upid, status: 'running' });
+  services.tasks
+    .wait(upid)
+    .then((task) => recordIfPresent(services, job, { ...run, upid, ...resultOfTask(task) }))
+    .catch((err: unknown) => services.log.warn({ err, job: job.id }, 'the result of a job is unknown'));
+}
+
+/** Starts this node's task of a run and tracks it. A start that fails is recorded too. Returns the UPID. */
+export async function startTrackedRun(
+  services: TaskServices,
+  job: Section,
+  run: Run,
+  start: () => Promise<string>,
+): Promise<string> {
+  try {
+    const upid = await start();
+    await trackRun(services, job, run, upid);
+    return upid;
+  } catch (error) {
+    const problem = withTexts({ problem: textOf(error) });
+    await recordIfPresent(services, job, { ...run, status: 'failed', ...problem });
+    throw error;
+  }
+}
+
 /** Returns the value of `guests` for a record. */
 export function countByNode(guests: readonly { readonly node: string }[]): Record<string, number> {
   const counts = new Map<string, number>();

@@ -35,8 +35,8 @@ import {
 } from '../../../snapshot-jobs/jobs.ts';
 import { snapshotLimitsOf } from '../../../snapshot-jobs/limits.ts';
 import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
-import { runAt, startSnapshotJob, trackRun } from '../../../snapshot-jobs/schedule.ts';
-import { jobRuns } from '../../../tasks/jobs/history.ts';
+import { runAt, startSnapshotJob } from '../../../snapshot-jobs/schedule.ts';
+import { jobRuns, trackRun } from '../../../tasks/jobs/history.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import { jobUser } from '../../../tasks/tasks.ts';
 import { randomId } from '../../../util/random-id.ts';
