@@ -220,6 +220,7 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     schedule,
     retention: 'keep-last=2',
   });
+  await root.call('POST', '/cluster/jobs/power', { id: 'morning', action: 'start', all: 1, schedule: '2099-01-01' });
   await root.call('POST', '/cluster/firewall/groups', { group: 'web' });
   for (const firewall of ['/cluster', vm, `${node.path}/lxc/${firstContainer}`].map(
     (path) => `${path}/firewall`,
@@ -244,5 +245,6 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     ...Object.fromEntries(Object.entries(values).map(([name, value]) => [name, [String(value)]])),
     storage: ['local', 'tar', 'dedup'],
     'snapshot/': ['first', 'daily'],
+    'power/': ['morning'],
   };
 }

@@ -44,6 +44,7 @@ export const serverModules: readonly string[] = [
   'metrics',
   'standby',
   'import',
+  'power-jobs',
   'classes',
   'launch',
   'ha',

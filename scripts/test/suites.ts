@@ -127,7 +127,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     ...server('certificates', 'health', 'procedures'),
   ],
   storage: ['test/integration/storage/', ...server('storage', 'import')],
-  vm: ['test/integration/vm/', ...server('guests', 'console', 'snapshot-jobs')],
+  vm: ['test/integration/vm/', ...server('guests', 'console', 'snapshot-jobs', 'power-jobs')],
 };
 
 /** A change to these paths affects every area, as does a change to a path that is in no area. */

@@ -27,6 +27,7 @@ const topics = [
   'lab',
   'log',
   'port-forward',
+  'power-job',
   'registry',
   'sdn',
   'selftest',

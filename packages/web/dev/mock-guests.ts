@@ -172,3 +172,39 @@ export const guestRoutes: readonly Route[] = [
       ),
   ],
 ];
+
+export const powerJobRoutes: readonly Route[] = [
+  [
+    'GET /cluster/jobs/power',
+    () => {
+      const time = Math.floor(Date.now() / 3600_000) * 3600;
+      const nodes = [{ node: 'pve1', status: 'ok', guests: 2 }];
+      const common = { all: 0, enabled: 1, editable: 1, 'force-stop': 0, digest: 'abc', owner: 'admin@pve' };
+      return ok([
+        {
+          ...common,
+          id: 'evening',
+          action: 'shutdown',
+          schedule: 'mon..fri 19:00',
+          vmid: '100,101',
+          'next-run': time + 86_400,
+          runs: [{ id: 'evening', time, status: 'ok', nodes }],
+        },
+        {
+          ...common,
+          id: 'lesson',
+          action: 'start',
+          schedule: 'tue 8:45',
+          class: 'school/linux',
+          'next-run': time + 7200,
+          runs: [],
+        },
+      ]);
+    },
+  ],
+  ['(?:POST /cluster/jobs/power|(?:PUT|DELETE) /cluster/jobs/power/[^/]+)', () => ok()],
+  [
+    'POST /cluster/jobs/power/([^/]+)/run',
+    (data, match) => ok(data.startTask('pve1', 'powerjob', match[1] ?? '', 2000)),
+  ],
+];

@@ -8,7 +8,7 @@ import { clusterRoutes } from './mock-cluster.ts';
 import { containerRoutes } from './mock-containers.ts';
 import type { MockData } from './mock-data.ts';
 import { deviceRoutes } from './mock-devices.ts';
-import { guestRoutes } from './mock-guests.ts';
+import { guestRoutes, powerJobRoutes } from './mock-guests.ts';
 import { haRoutes } from './mock-ha.ts';
 import { healthRoutes } from './mock-health.ts';
 import { logRoutes, trashRoutes } from './mock-logs.ts';
@@ -42,6 +42,7 @@ const routes = [
   ...guestRoutes,
   ...containerRoutes,
   ...snapshotRoutes,
+  ...powerJobRoutes,
   ...deviceRoutes,
   ...agentRoutes,
 ];

@@ -164,6 +164,9 @@ export const references: Readonly<Record<string, Reference>> = {
   // Only root@pam may call these methods.
   'snapshotJob.runOnNode:vmid': notOwned,
   'snapshotJob.expire:vmid': notOwned,
+  // Tested with a teacher in test/journeys/power-jobs.test.ts.
+  'powerJob.create:class': notOwned,
+  'powerJob.update:class': notOwned,
   'nodes.sdn.trial:run': notOwned,
   'nodes.sdn.trial:running-config': notOwned,
   // Tested with a limited user in test/integration/vm/launch.test.ts.

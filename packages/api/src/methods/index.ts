@@ -45,6 +45,7 @@ export * from './guests/guest-protection.ts';
 export * from './guests/image-build.ts';
 export * from './guests/launch.ts';
 export * from './guests/snapshot-jobs.ts';
+export * from './guests/power-jobs.ts';
 export * from './guests/stacks.ts';
 export * from './ha/ha.ts';
 export * from './ha/ha-requests.ts';

@@ -3,6 +3,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import { qemuResume, qemuStatusCurrent } from '@ryokan/api/methods/qemu/qemu.ts';
 import { readUserConfig } from '../access/access-documents.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
 import { powerMethods } from '../guests/power-methods.ts';
 import { managesPools } from './ceiling.ts';
@@ -16,8 +17,8 @@ export type ClassAction = (run: ClassRun, target: StoredClass, named: Member[] |
 
 const parallelGuests = 4;
 
-const presentOf = ({ services }: ClassRun, target: StoredClass): Member[] => [
-  ...presentMembers(readUserConfig(services.store), target).values(),
+const presentOf = (store: ConfigStore, target: StoredClass): Member[] => [
+  ...presentMembers(readUserConfig(store), target).values(),
 ];
 
 async function isPaused({ client }: ClassRun, { node, vmid, driver }: Guest): Promise<boolean> {
@@ -27,16 +28,27 @@ async function isPaused({ client }: ClassRun, { node, vmid, driver }: Guest): Pr
   );
 }
 
+type PowerAction = 'start' | 'shutdown';
+
+function guestsOfMember(store: ConfigStore, member: Member, action: PowerAction): number[] {
+  const own = ownGuests(store, member).flatMap(({ vmid, identity }) => (identity ? vmid : []));
+  return action === 'start' ? own : [...own, ...otherGuests(store, member)];
+}
+
+/** Returns the guests that `startMembers` or `shutDownMembers` acts on for the whole class. */
+export function guestsOfClass(store: ConfigStore, target: StoredClass, action: PowerAction): number[] {
+  const members = action === 'start' ? presentOf(store, target) : target.members;
+  return members.flatMap((member) => guestsOfMember(store, member, action));
+}
+
 async function setPower(
   run: ClassRun,
   members: readonly Member[],
-  action: 'start' | 'shutdown',
+  action: PowerAction,
 ): Promise<void> {
   const { services } = run;
   const work = async (member: Member) => {
-    const own = ownGuests(services.store, member).flatMap(({ vmid, identity }) => (identity ? vmid : []));
-    const vmids = action === 'start' ? own : [...own, ...otherGuests(services.store, member)];
-    for (const vmid of vmids) {
+    for (const vmid of guestsOfMember(services.store, member, action)) {
       const guest = loadGuest(services, vmid);
       if (guest.config.properties.template === '1') continue;
       const steps = separateSteps(run, guest.node);
@@ -50,7 +62,7 @@ async function setPower(
 }
 
 export const startMembers: ClassAction = (run, target, named) =>
-  setPower(run, named ?? presentOf(run, target), 'start');
+  setPower(run, named ?? presentOf(run.services.store, target), 'start');
 
 /** Includes the guests that members have created themselves, and those of former members. */
 export const shutDownMembers: ClassAction = (run, target, named) =>

@@ -3,8 +3,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { splitUserId } from '../access/realms/realm.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
+import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { PoolQuota } from '../guests/core/quota/quotas.ts';
+import { jobs, removeJob } from '../tasks/jobs/jobs.ts';
 
 export type ClassPlan = NonNullable<ReturnType<typeof catalog.classPlan.read>>;
 export type MemberRecord = NonNullable<ReturnType<typeof catalog.classMember.read>>;
@@ -102,7 +104,10 @@ export async function forgetMember(store: ConfigStore, member: Member, author: s
   await store.commit([], [{ path: memberPath(member), text: null }], { author });
 }
 
+/** Also removes the jobs of the class, which would otherwise pass to the next class with that name. */
 export async function forgetClass(store: ConfigStore, pool: string, author: string): Promise<void> {
+  for (const job of jobs(store))
+    if (sectionValue(job, 'class') === pool) await removeJob(store, job.type ?? '', job.id, author);
   await catalog.classPlan.update(store, [nameOf(pool)], () => null, { author });
 }
 

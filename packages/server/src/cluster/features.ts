@@ -27,6 +27,8 @@ export const activeFlags = {
   'encrypted-state': '0.5.0',
   /** The node accepts the option `permanent` in removals. */
   trash: '0.5.0',
+  /** The node knows the job type `power`. */
+  'power-jobs': '0.5.0',
   /** The node knows the guest option `stack`. */
   stacks: '0.5.0',
   /**

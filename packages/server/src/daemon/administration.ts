@@ -24,6 +24,7 @@ import { clusterTaskHandlers } from '../api/handlers/cluster/cluster-change.ts';
 import { clusterUpdateHandlers } from '../api/handlers/cluster/cluster-update.ts';
 import { selftestHandlers } from '../api/handlers/cluster/selftest.ts';
 import { classHandlers } from '../api/handlers/guests/classes.ts';
+import { powerJobTaskHandlers } from '../api/handlers/guests/power-jobs.ts';
 import { quotaHandlers } from '../api/handlers/guests/quotas.ts';
 import { rescanHandlers } from '../api/handlers/guests/rescan.ts';
 import { stackHandlers } from '../api/handlers/guests/stacks.ts';
@@ -93,6 +94,7 @@ export function administrationHandlers(table: HandlerTable, services: Services):
   rehearsalHandlers(table, services);
   quotaHandlers(table, services);
   classHandlers(table, services);
+  powerJobTaskHandlers(table, services);
   siteReleaseHandler(table, services);
   remoteMigrationTaskHandlers(table, services);
   sdnTaskHandlers(table, services);

@@ -64,6 +64,7 @@ import { interruptedClusterUpdate } from '../procedures/updates/rolling/supervis
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { beginBootHold } from '../sites/boot-hold.ts';
 import { pauseTakenOverGuests } from '../sites/pause.ts';
+import { powerJobType } from '../power-jobs/schedule.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
 import { snapshotJobType } from '../snapshot-jobs/schedule.ts';
 import { standbyJobType } from '../standby/job.ts';
@@ -238,6 +239,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
           withRunRecords(services, realmSyncJobType(services.tasks)),
           backupJobType(services),
           snapshotJobType(services),
+          powerJobType(services),
           standbyJobType(services),
           rehearsalJobType(services),
         ],

@@ -37,6 +37,8 @@ export interface BulkAction {
   readonly workers: number;
   /** Finishes all guests of one startup order before the next. `start` also waits for each startup delay. */
   readonly order?: 'start' | 'reverse';
+  /** Runs before a guest's state is read. If it rejects, the action fails for that guest. */
+  readonly prepare?: (vmid: number) => Promise<void>;
   /** Returns whether the action applies to a guest in this run state. */
   readonly appliesTo: (isRunning: boolean, vmid: number, isPaused?: boolean) => boolean;
   /** Builds the API request for each guest type that supports the action. */
@@ -112,26 +114,31 @@ export const migrateAction = (
  */
 export type FollowUp = (vmid: number, upid: string, params: Request['params']) => Promise<void>;
 
+/** Returns the number of guests for which the action has failed. Each of them causes a warning. */
 export async function actOnGuests(
   services: GuestServices,
   vmids: readonly number[],
   action: BulkAction,
   task: TaskContext,
   followUp: FollowUp,
-): Promise<void> {
+): Promise<number> {
   const groups = action.order
     ? startupGroups(services.store, vmids)
     : [vmids.map((vmid) => ({ vmid, up: 0 }))];
   if (action.order === 'reverse') groups.reverse();
   let begun = 0;
   let done = 0;
+  let failures = 0;
   const started: number[] = [];
   const work = async (queue: Iterable<{ readonly vmid: number; readonly up: number }>) => {
     for (const { vmid, up } of queue) {
       task.signal.throwIfAborted();
       begun++;
       try {
-        const hasActed = await actOn(services, vmid, action, task, followUp);
+        await action.prepare?.(vmid);
+        const outcome = await actOn(services, vmid, action, task, followUp);
+        const hasActed = outcome === 'done';
+        if (outcome === 'failed') failures++;
         if (hasActed && action.order === 'start') started.push(vmid);
         if (hasActed && action.order === 'start' && up > 0 && begun < vmids.length) {
           task.log(msg`[guest.bulkDelay] Guest ${vmid}: waiting ${up} s (startup delay)`);
@@ -139,6 +146,7 @@ export async function actOnGuests(
         }
       } catch (error) {
         task.signal.throwIfAborted();
+        failures++;
         task.warn(capitalized(msg`[guest.bulkFailed] guest ${vmid}: ${textOf(error)}`));
       }
       task.progress(++done / vmids.length, msg`[guest.bulkStep] Guest ${vmid}`);
@@ -149,19 +157,19 @@ export async function actOnGuests(
     const queue = group.values();
     await Promise.all(Array.from({ length: Math.min(action.workers, group.length) }, () => work(queue)));
   }
+  return failures;
 }
 
-/** Returns true if the guest's task has run and succeeded. */
 async function actOn(
   services: GuestServices,
   vmid: number,
   { appliesTo, requests }: BulkAction,
   task: TaskContext,
   followUp: FollowUp,
-): Promise<boolean> {
+): Promise<'done' | 'skipped' | 'failed'> {
   const fail = (warning: AnyText) => {
     task.warn(warning);
-    return false;
+    return 'failed' as const;
   };
   const owner = guestOwner(services.store, vmid);
   if (!owner) return fail(msg`[guest.bulkGone] Guest ${vmid} no longer exists`);
@@ -173,7 +181,7 @@ async function actOn(
   });
   const isRunning = current.status === 'running';
   const isPaused = 'qmpstatus' in current && current.qmpstatus === 'paused';
-  if (!appliesTo(isRunning, vmid, isPaused)) return false;
+  if (!appliesTo(isRunning, vmid, isPaused)) return 'skipped';
   const down = ownShutdownTimeout(services.store, vmid);
   const apiRequest = requests[type]?.({ isRunning, isPaused, down });
   if (!apiRequest) return fail(msg`[guest.bulkNotPossible] Guest ${vmid}: containers cannot do this`);
@@ -183,5 +191,5 @@ async function actOn(
   await followUp(vmid, upid, apiRequest.params);
   if (outcome === 'ok') task.log(msg`[guest.bulkDone] Guest ${vmid}: done`);
   else task.warn(msg`[guest.bulkWarned] Guest ${vmid}: done with warnings. See task ${upid}`);
-  return true;
+  return 'done';
 }

@@ -7,6 +7,7 @@ import {
   realmSyncJobDelete,
   realmSyncJobUpdate,
 } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
+import { powerJobCreate, powerJobDelete, powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import {
   snapshotJobCreate,
   snapshotJobDelete,
@@ -31,6 +32,7 @@ type JobMethods = readonly [create: Method, update: Method, remove: Method];
 const methodsByType = new Map<string | undefined, JobMethods>([
   ['vzdump', [backupJobCreate, backupJobUpdate, backupJobDelete]],
   ['snapshot', [snapshotJobCreate, snapshotJobUpdate, snapshotJobDelete]],
+  ['power', [powerJobCreate, powerJobUpdate, powerJobDelete]],
   ['realm-sync', [realmSyncJobCreate, realmSyncJobUpdate, realmSyncJobDelete]],
   ['standby', [standbyJobCreate, standbyJobUpdate, standbyJobDelete]],
 ]);

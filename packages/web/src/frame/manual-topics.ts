@@ -32,6 +32,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'datacenter/permissions': 'users#roles',
   'datacenter/classes': 'classes',
   'datacenter/pools': 'users#pools',
+  'datacenter/power': 'many-guests#start-and-shut-down-on-a-schedule',
   'datacenter/realms': 'realms',
   'datacenter/reclaim': 'reclaim',
   'datacenter/sdn': 'sdn',

@@ -15,6 +15,7 @@ import { importing } from './en/import.ts';
 import { launch } from './en/launch.ts';
 import { mappings } from './en/mappings.ts';
 import { missingDisks } from './en/missing-disks.ts';
+import { powerJobs } from './en/power-jobs.ts';
 import { reclaim } from './en/reclaim.ts';
 import { snapshots } from './en/snapshots.ts';
 import { stack } from './en/stack.ts';
@@ -38,6 +39,7 @@ export const enGuests = {
   ...launch,
   ...mappings,
   ...missingDisks,
+  ...powerJobs,
   ...reclaim,
   ...snapshots,
   ...stack,

@@ -15,6 +15,7 @@ import { importing } from './ja/import.ts';
 import { launch } from './ja/launch.ts';
 import { mappings } from './ja/mappings.ts';
 import { missingDisks } from './ja/missing-disks.ts';
+import { powerJobs } from './ja/power-jobs.ts';
 import { reclaim } from './ja/reclaim.ts';
 import { snapshots } from './ja/snapshots.ts';
 import { stack } from './ja/stack.ts';
@@ -38,6 +39,7 @@ export const jaGuests = {
   ...launch,
   ...mappings,
   ...missingDisks,
+  ...powerJobs,
   ...reclaim,
   ...snapshots,
   ...stack,

@@ -19,6 +19,7 @@ const texts: Readonly<Record<string, Key>> = {
   qmsnapshot: 'task.qmsnapshot',
   siterelease: 'task.siterelease',
   snapshotjob: 'task.snapshotjob',
+  powerjob: 'task.powerjob',
   classapply: 'task.classapply',
   classextend: 'task.classextend',
   classpassword: 'task.classpassword',

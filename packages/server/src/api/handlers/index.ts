@@ -4,6 +4,7 @@
  */
 
 import type { HandlerTable } from '../handler-table.ts';
+import { powerJobHandlers } from './guests/power-jobs.ts';
 import { openidHandlers } from './access/access-openid.ts';
 import { auditHandlers } from './access/audit.ts';
 import { loginLinkHandlers } from './access/login-link.ts';
@@ -88,6 +89,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   jobHandlers(table, services);
   backupJobHandlers(table, services);
   snapshotJobHandlers(table, services);
+  powerJobHandlers(table, services);
   auditHandlers(table, services);
   nodeHandlers(table, services);
   metricsHandlers(table, services);

@@ -3,6 +3,9 @@
  * are never task warnings, which clients such as Terraform treat as a failure.
  */
 
+import { powerJobCreate, powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
+import { powerJobSection } from '../../power-jobs/jobs.ts';
+import { powerJobProblems } from '../../power-jobs/run.ts';
 import { availableParallelism, totalmem } from 'node:os';
 import type { Method } from '@ryokan/api/method.ts';
 import { backupJobCreate, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
@@ -63,6 +66,7 @@ export function withNotes(
       ...nodeNotes(services, method, params),
       ...jobNotes(services, method, params),
       ...snapshotJobNotes(services, method, params),
+      ...powerJobNotes(services, method, params),
       ...replicationNotes(services, method, params),
       ...(method.id === presetCreate.id && params.subscribe !== false
         ? subscriptionNotes(services.store, String(params.name))
@@ -141,6 +145,11 @@ function snapshotJobNotes(services: Services, method: Method, params: Params): T
   );
   if (guests.length === 0) return [msg`[snapshot.noGuests] the job selects no guest`];
   return snapshotLimitsOf(services, guests).map(({ text }) => text);
+}
+
+function powerJobNotes({ store }: Services, method: Method, params: Params): Text[] {
+  if (method.id !== powerJobCreate.id && method.id !== powerJobUpdate.id) return [];
+  return powerJobProblems(store, requireJob(store, powerJobSection, String(params.id)));
 }
 
 function replicationNotes(services: Services, method: Method, params: Params): Text[] {

@@ -25,7 +25,7 @@ export const isEmptySelection = ({ vmid, pool, tags, all, exclude }: Selection):
   !vmid && pool === undefined && !tags && !all && !exclude;
 
 export const hasSelection = (job: Section): boolean =>
-  ['vmid', 'pool', 'tags', 'exclude'].some((key) => sectionValue(job, key) !== undefined) ||
+  ['vmid', 'pool', 'tags', 'exclude', 'class'].some((key) => sectionValue(job, key) !== undefined) ||
   sectionValue(job, 'all') === '1';
 
 /** Returns the guest selection of a job from `jobs.cfg`. */
@@ -92,7 +92,7 @@ export interface BackupGuest {
 }
 
 export const isGuestJob = (job: Section): job is Section & { readonly type: string } =>
-  job.type === 'vzdump' || job.type === 'snapshot';
+  ['vzdump', 'snapshot', 'power'].includes(job.type ?? '');
 
 export function selectsOnly(job: Section, vmid: number): boolean {
   const listed = vmidsIn(sectionValue(job, 'vmid'));

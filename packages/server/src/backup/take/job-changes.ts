@@ -100,7 +100,7 @@ export async function renumberInJobs(
 export const assertValidJob = (settings: JobSettings): void =>
   assertJobComplete(withSettings({ id: '', lines: [] }, settings));
 
-function assertJobComplete(job: Section): void {
+export function assertJobComplete(job: Section): void {
   if (sectionValue(job, 'schedule') === undefined)
     throw new ParameterError({ schedule: msg`[backup.noSchedule] a job needs a schedule, such as 'daily'` });
   if (hasSelection(job)) return;
@@ -109,7 +109,7 @@ function assertJobComplete(job: Section): void {
   });
 }
 
-function withSettings(job: Section, settings: JobSettings): Section {
+export function withSettings(job: Section, settings: JobSettings): Section {
   const { starttime, dow, stop: _stop, ...rest } = settings;
   if (starttime !== undefined && rest.schedule !== undefined)
     throw new ParameterError({ starttime: msg`[backup.twoSchedules] specify either schedule or starttime` });

@@ -1,5 +1,6 @@
 /** The section types of each file in the section format, and their options. storage.cfg has a syntax of its own. */
 
+import { powerJobCreate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { standbyJobCreate } from '@ryokan/api/methods/backup/standby.ts';
 import { realmSyncJobCreate } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
@@ -77,6 +78,11 @@ export const sectionSchemas: ReadonlyMap<string, SectionSchema> = new Map<string
           fields: { ...fieldsOf(snapshotJobCreate), uid: text },
           required: ['schedule', 'retention'],
           id: snapshotJobCreate.params.properties.id,
+        },
+        power: {
+          fields: { ...fieldsOf(powerJobCreate), owner: text, uids: text },
+          required: ['schedule', 'action', 'owner'],
+          id: powerJobCreate.params.properties.id,
         },
         standby: {
           fields: fieldsOf(standbyJobCreate),

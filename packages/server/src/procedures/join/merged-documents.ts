@@ -3,6 +3,7 @@
  * at any time.
  */
 
+import { isGuestJob } from '../../backup/core/job-selection.ts';
 import {
   formatSavedKeys,
   formatShadow,
@@ -91,7 +92,7 @@ export function mergeJobs({ node, own, cluster }: Parts, renames: Renames): stri
     });
     const has = (option: string) => lines.some(([key]) => key === option);
     // Without a restriction to the node, the job would extend to the guests of the whole cluster.
-    const needsNode = job.type === 'vzdump' || (job.type === 'snapshot' && !has('vmid'));
+    const needsNode = job.type === 'vzdump' || (isGuestJob(job) && !has('vmid') && !has('class'));
     const onNode = !needsNode || has('node');
     return {
       ...job,

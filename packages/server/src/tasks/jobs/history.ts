@@ -17,7 +17,7 @@ import { isInFuture } from '../../util/future-time.ts';
 import type { TaskManager } from '../task-manager.ts';
 import type { TaskRow } from '../tasks.ts';
 import type { JobType } from './job-scheduler.ts';
-import { jobs as jobsOfType, runsFolder } from './jobs.ts';
+import { isEnabled, jobDigest, jobs as jobsOfType, nextRun, runsFolder } from './jobs.ts';
 
 type JobRun = ResultOf<typeof backupJobRuns>[number];
 type NodeResult = JobRun['nodes'][number];
@@ -194,6 +194,20 @@ export function jobRuns(
   const nodes = [...readable, ...unreadable].sort((a, b) => a.node.localeCompare(b.node));
   const time = newest?.time ?? Math.floor(now);
   return [{ id: job.id, time, status: worstOf(nodes) ?? 'unknown', nodes }, ...older];
+}
+
+/** Returns the fields that the API reports for a job of any type. */
+export function jobOverview(store: ConfigStore, job: Section, isOnline: (node: string) => boolean) {
+  const next = isEnabled(job) ? nextRun(job, Date.now()) : undefined;
+  const runs = jobRuns(store, job, isOnline, Date.now() / 1000);
+  return {
+    id: job.id,
+    enabled: isEnabled(job) ? (1 as const) : (0 as const),
+    digest: jobDigest(job),
+    ...(next === undefined ? {} : { 'next-run': Math.floor(next / 1000) }),
+    ...(runs[0] ? { status: runs[0].status } : {}),
+    runs,
+  };
 }
 
 function nodeResults(

@@ -7,6 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
+import { configDigest } from '../../config-store/digest.ts';
 import {
   changeSections,
   formatSections,
@@ -108,6 +109,8 @@ export async function removeJob(store: ConfigStore, type: string, id: string, au
     { author },
   );
 }
+
+export const jobDigest = ({ lines }: Section): string => configDigest(JSON.stringify(lines));
 
 export const isEnabled = (job: Section): boolean => sectionValue(job, 'enabled') !== '0';
 

@@ -36,6 +36,7 @@ const synonyms: Readonly<Record<string, string>> = {
   logs: 'syslog journal',
   permissions: 'acl',
   pools: 'quotas self-service クォータ セルフサービス',
+  power: 'schedule timer スケジュール タイマー',
   realms: 'ldap active directory openid oidc sso 認証',
   shell: 'terminal ターミナル',
   sites: 'pairing second site ペアリング セカンドサイト',

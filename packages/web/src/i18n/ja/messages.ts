@@ -50,6 +50,7 @@ import { notification } from './messages/notification.ts';
 import { oci } from './messages/oci.ts';
 import { parameter } from './messages/parameter.ts';
 import { pci } from './messages/pci.ts';
+import { power } from './messages/power.ts';
 import { pveSource } from './messages/pve-source.ts';
 import { qemu } from './messages/qemu.ts';
 import { quota } from './messages/quota.ts';
@@ -120,6 +121,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...oci,
   ...parameter,
   ...pci,
+  ...power,
   ...pveSource,
   ...qemu,
   ...roster,

@@ -38,6 +38,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   'permissions?part=roles': lazyExport(() => import('./access/permissions.tsx'), 'RoleTable'),
   pools: lazy(() => import('../permissions/pools.tsx')),
   classes: lazy(() => import('../classes/classes-page.tsx')),
+  power: lazy(() => import('./power/power-jobs.tsx')),
   mappings: lazy(() => import('./mappings/mappings.tsx')),
   acme: lazy(() => import('./acme/acme-page.tsx')),
   network: lazy(() => import('./node-networks.tsx')),

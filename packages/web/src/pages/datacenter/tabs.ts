@@ -18,6 +18,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
     ...tabGroup(t('tab.guests'), [
       { key: 'search', title: t('tab.guests') },
       (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'classes', title: t('tab.classes') },
+      (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'power', title: t('tab.powerJobs') },
       hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
     ]),
     ...tabGroup(t('nav.images'), [storage && { key: 'images', title: t('nav.images') }]),

@@ -36,12 +36,12 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { authorizeGuests } from '../../policy/guest-list.ts';
 
 /** Runs the action. The call for an HA guest becomes a request to the HA manager, so this also waits for HA. */
-function act(
+export function actWithHa(
   services: Services,
   vmids: readonly number[],
   action: BulkAction,
   task: TaskContext,
-): Promise<void> {
+): Promise<number> {
   return actOnGuests(services, vmids, action, task, async (vmid, upid, { target }) => {
     const type = parseUpid(upid)?.type;
     const waitFor = async (request: HaRequest) => {
@@ -54,6 +54,9 @@ function act(
     if (type === 'hamigrate') await waitFor({ kind: 'migrate', vmid, target: String(target) });
   });
 }
+
+/** As in Proxmox VE, a guest that fails causes only a warning. */
+const act = async (...args: Parameters<typeof actWithHa>): Promise<void> => void (await actWithHa(...args));
 
 export function bulkActionHandlers(table: HandlerTable, services: Services): void {
   const { store, membership } = services;

@@ -19,7 +19,6 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { isEmptySelection, selectionIn, selectionOf, vmidsIn } from '../../../backup/core/job-selection.ts';
 import { createGuestJob, updateGuestJob } from '../../../backup/take/job-changes.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
-import { configDigest } from '../../../config-store/digest.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
@@ -36,8 +35,8 @@ import {
 import { snapshotLimitsOf } from '../../../snapshot-jobs/limits.ts';
 import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
 import { runAt, startSnapshotJob } from '../../../snapshot-jobs/schedule.ts';
-import { jobRuns, trackRun } from '../../../tasks/jobs/history.ts';
-import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
+import { jobOverview, trackRun } from '../../../tasks/jobs/history.ts';
+import { jobDigest, jobs, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import { jobUser } from '../../../tasks/tasks.ts';
 import { randomId } from '../../../util/random-id.ts';
 import { deletedSnapshot } from '../../consequences/snapshots.ts';
@@ -109,7 +108,7 @@ function changeHandlers(table: HandlerTable, services: Services): void {
     author: call.user,
     check(job: Section, before?: Section) {
       if (before) authorizeJob(services, call, before);
-      if (before && digest !== undefined && digest !== digestOf(before)) throw digestMismatch();
+      if (before && digest !== undefined && digest !== jobDigest(before)) throw digestMismatch();
       retentionOf(authorizeJob(services, call, job));
     },
   });
@@ -170,27 +169,13 @@ const maySee = (call: Call, job: Section): boolean =>
     .flatMap((key) => [...vmidsIn(sectionValue(job, key))])
     .every((vmid) => call.can(`/vms/${vmid}`, ['VM.Audit']));
 
-const digestOf = ({ lines }: Section): string => configDigest(JSON.stringify(lines));
-
 const textOptions = ['schedule', 'retention', 'vmid', 'pool', 'tags', 'exclude', 'node', 'comment'];
 
 function formatJob({ store, settings, peers }: DaemonServices, job: Section): ResultOf<typeof snapshotJob> {
-  const next = isEnabled(job) ? nextRun(job, Date.now()) : undefined;
-  const runs = jobRuns(
-    store,
-    job,
-    (node) => node === settings.node || peers.isOnline(node),
-    Date.now() / 1000,
-  );
   return {
     ...Object.fromEntries(job.lines.filter(([key]) => textOptions.includes(key))),
-    id: job.id,
-    enabled: isEnabled(job) ? 1 : 0,
+    ...jobOverview(store, job, (node) => node === settings.node || peers.isOnline(node)),
     all: sectionValue(job, 'all') === '1' ? 1 : 0,
     'repeat-missed': sectionValue(job, 'repeat-missed') === '0' ? 0 : 1,
-    digest: digestOf(job),
-    ...(next === undefined ? {} : { 'next-run': Math.floor(next / 1000) }),
-    ...(runs[0] ? { status: runs[0].status } : {}),
-    runs,
   };
 }

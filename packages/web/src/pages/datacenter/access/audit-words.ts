@@ -26,6 +26,7 @@ export const objectWords: Readonly<Record<string, PlainKey>> = {
   summary: 'tab.summary',
   heartbeat: 'audit.of.heartbeat',
   'realm-sync': 'audit.of.realmSync',
+  power: 'tab.powerJobs',
   mapping: 'tab.mappings',
   metrics: 'tab.metrics',
   update: 'tab.updates',

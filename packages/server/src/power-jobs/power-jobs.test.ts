@@ -1,0 +1,101 @@
+/** @module-tag safety */
+import { partial } from '@ryokan/api/testing/partial.ts';
+import { afterEach, expect, test, vi } from 'vitest';
+import type { Caller } from '../access/caller.ts';
+import { membersPath } from '../cluster/members-document.ts';
+import type { Section } from '../config-store/documents/section-document.ts';
+import type { BulkAction } from '../guests/bulk-action.ts';
+import { testServices, testTask } from '../node/testing/services.ts';
+import { jobRuns } from '../tasks/jobs/history.ts';
+import { JobScheduler } from '../tasks/jobs/job-scheduler.ts';
+import { requireJob } from '../tasks/jobs/jobs.ts';
+import { createPowerJob, updatePowerJob } from './changes.ts';
+import { guestsOfPowerJob } from './jobs.ts';
+import { powerJobProblems, runPowerJob } from './run.ts';
+import { powerJobType } from './schedule.ts';
+
+const root = partial<Caller>({ user: 'root@pam', can: () => true, authorize() {} });
+const at = (time: string) => vi.setSystemTime(new Date(`2027-03-01T${time}Z`));
+
+async function setUp(documents: Record<string, string> = {}) {
+  vi.useFakeTimers();
+  at('12:00:00');
+  const start = vi.fn(async () => 'UPID:test');
+  const services = testServices({ tasks: { start, wait: () => new Promise(() => {}) } });
+  const { store } = services;
+  const guests = {
+    'vmlist/100': 'qemu pve2\n',
+    'nodes/pve2/qemu-server/100.conf': 'meta: uid=abcdef\n',
+    'vmlist/101': 'qemu pve1\n',
+    'nodes/pve1/qemu-server/101.conf': 'template: 1\n',
+  };
+  const writes = Object.entries({ ...guests, ...documents }).map(([path, text]) => ({ path, text }));
+  await store.commit([], writes, { author: 'test' });
+  await createPowerJob(store, root, { id: 'evening', action: 'shutdown', schedule: '18:00 UTC', all: true });
+  const job = (): Section => requireJob(store, 'power', 'evening');
+  const openScheduler = async () => {
+    const scheduler = new JobScheduler(store, [powerJobType(services)], services.log);
+    scheduler.open();
+    await vi.advanceTimersByTimeAsync(1);
+    return scheduler;
+  };
+  const results = () => jobRuns(store, job(), () => true, Date.now() / 1000).map(({ status }) => status);
+  return { services, store, start, job, openScheduler, results };
+}
+
+afterEach(() => void vi.useRealTimers());
+
+test('makes up a run that a short restart has missed', async () => {
+  const { start, openScheduler, results } = await setUp();
+  at('18:02:00');
+  (await openScheduler()).close();
+  expect(start).toHaveBeenCalledExactlyOnceWith(expect.anything(), { id: 'evening' }, 'root@pam');
+  expect(results()).toEqual(['running']);
+});
+
+test('records a run as missed if the node was off for hours', async () => {
+  const { start, openScheduler, results } = await setUp();
+  at('21:00:00');
+  (await openScheduler()).close();
+  expect(start).not.toHaveBeenCalled();
+  expect(results()).toEqual(['missed']);
+});
+
+test('records a run as missed if the clock jumps past it', async () => {
+  const { start, openScheduler, results } = await setUp();
+  const scheduler = await openScheduler();
+  at('21:00:00');
+  await vi.advanceTimersByTimeAsync(3600_000);
+  scheduler.close();
+  expect(start).not.toHaveBeenCalled();
+  expect(results()).toEqual(['missed']);
+});
+
+test('neither runs nor reports a time that had passed when the schedule was changed', async () => {
+  const { store, start, openScheduler, results } = await setUp();
+  at('15:01:00');
+  await updatePowerJob(store, root, { id: 'evening', schedule: '15:00 UTC' });
+  (await openScheduler()).close();
+  expect(start).not.toHaveBeenCalled();
+  expect(results()).toEqual([]);
+});
+
+test('selects the guests of other nodes, but no template', async () => {
+  const { store, job } = await setUp();
+  expect(guestsOfPowerJob(store, job()).map(({ vmid }) => vmid)).toEqual([100]);
+});
+
+test('shuts down an HA guest only with force-stop', async () => {
+  const { services, store, job } = await setUp({ 'ha/resources.cfg': 'vm: 100\n\tstate started\n' });
+  const act = async (_vmids: readonly number[], action: BulkAction) => Number(!action.appliesTo(true, 100));
+  expect(powerJobProblems(store, job()).join()).toContain('force-stop');
+  await expect(runPowerJob(services, job(), testTask(), act)).rejects.toThrow('force-stop');
+  await updatePowerJob(store, root, { id: 'evening', 'force-stop': true });
+  expect(powerJobProblems(store, job())).toEqual([]);
+  await expect(runPowerJob(services, job(), testTask(), act)).resolves.toBeUndefined();
+});
+
+test('refuses a job while a node has the previous release', async () => {
+  const members = JSON.stringify({ name: 'test', version: 1, nodes: { pve2: { id: 2, address: '192.0.2.2', port: 8006, fingerprint: '', publicKey: '', features: [] } } });
+  await expect(setUp({ [membersPath]: members })).rejects.toThrow('after all nodes have been upgraded');
+});
