@@ -304,8 +304,8 @@ This node:
   login-link                Prints a link that logs you in to the Web UI
   doctor                    Lists the problems of all nodes
 
-More: class, cluster, image, import, lab, log, port-forward, registry,
-      sdn, selftest, site, snapshot-job, standby
+More: class, cluster, image, import, lab, log, port-forward, power-job,
+      registry, sdn, selftest, site, snapshot-job, standby, top
 As in Proxmox VE: qm, pct, vzdump, pvesm, pveum, pvecm, pvesh and others
 
 'help COMMAND' shows the options of a command, and 'help all' lists them all.

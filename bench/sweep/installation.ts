@@ -220,7 +220,12 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     schedule,
     retention: 'keep-last=2',
   });
-  await root.call('POST', '/cluster/jobs/power', { id: 'morning', action: 'start', all: 1, schedule: '2099-01-01' });
+  await root.call('POST', '/cluster/jobs/power', {
+    id: 'morning',
+    action: 'start',
+    all: 1,
+    schedule: '2099-01-01',
+  });
   await root.call('POST', '/cluster/firewall/groups', { group: 'web' });
   for (const firewall of ['/cluster', vm, `${node.path}/lxc/${firstContainer}`].map(
     (path) => `${path}/firewall`,

@@ -67,7 +67,9 @@ test('lets a teacher schedule only her class, for as long as she has an account'
   for (const user of ['sato', 'ann']) await ryokan(`pveum user add ${user}@pve`);
   await ryokan('pveum group add pupils');
   await ryokan('pveum user modify ann@pve --groups pupils');
-  await ryokan('class create linux --group pupils --teacher sato@pve --image tiny --container --guest-disk 1');
+  await ryokan(
+    'class create linux --group pupils --teacher sato@pve --image tiny --container --guest-disk 1',
+  );
   const add = `power-job add lesson --action start ${as}`;
   await fails(`${add} --schedule daily --vmid 101`, 'Permission check failed');
   await fails(`${add} --schedule daily --class other`, 'Permission check failed');

@@ -34,6 +34,7 @@ const topics = [
   'site',
   'snapshot-job',
   'standby',
+  'top',
 ];
 const topicsPerLine = 8;
 const proxmoxCommands = ['qm', 'pct', 'vzdump', 'pvesm', 'pveum', 'pvecm', 'pvesh'];

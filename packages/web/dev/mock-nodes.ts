@@ -85,6 +85,18 @@ export const nodeRoutes: readonly Route[] = [
         }),
       ),
   ],
+  [
+    'GET /cluster/guest-usage',
+    (data) => {
+      const verdicts = [
+        { sizing: 'oversized', reason: 'memory peaked at 1.21 GiB of 8.00 GiB' },
+        { sizing: 'starved', reason: 'average CPU usage 93 %' },
+        { sizing: 'oversized', reason: 'usually peaks at 0.6 of 4 vCPUs' },
+        { sizing: 'unknown' },
+      ];
+      return ok([...data.guests.keys()].map((vmid) => ({ vmid, ...verdicts[vmid % verdicts.length] })));
+    },
+  ],
   ['GET /cluster/nextid', (data) => ok(String(Math.max(99, ...data.guests.keys()) + 1))],
   ['GET /nodes/([^/]+)/status', () => ok(nodeStatusResponse())],
   ['GET /nodes/([^/]+)/version', () => ok({ version: '9.0.3', release: '9.0', repoid: 'abcdef01' })],

@@ -52,6 +52,7 @@ export const clusterPages: readonly PageScenario[] = [
   { name: 'reclaim-adopt', path: '/datacenter/reclaim', act: fromMenu(0, 0) },
   { name: 'snapshot-jobs', path: '/datacenter/snapshots' },
   { name: 'snapshot-job-edit', path: '/datacenter/snapshots', act: fromMenu(0, 1) },
+  { name: 'oversized-guests', path: '/datacenter/search?kind=oversized' },
   { name: 'power-jobs', path: '/datacenter/power' },
   { name: 'power-job-edit', path: '/datacenter/power', act: fromMenu(0, 1) },
   { name: 'replication', path: '/datacenter/replication' },

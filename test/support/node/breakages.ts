@@ -55,6 +55,7 @@ export async function failExt4(point: string): Promise<void> {
 
 export function guestBreakages(lab: ContainerLab): Breakage[] {
   const iso = join(lab.node.dataDir, 'storage/template/iso/setup.iso');
+  const images104 = join(lab.node.dataDir, 'storage/images/104');
   const kill = (pid: () => Promise<number | undefined>) => async () =>
     process.kill(Number(await pid()), 'SIGKILL');
   const inside = (command: string) => () => lab.inside(203, command);
@@ -104,6 +105,21 @@ export function guestBreakages(lab: ContainerLab): Breakage[] {
       prepare: createVm(lab, 102),
       cause: append(lab, `${lab.node.path.slice(1)}/qemu-server/102.conf`, 'garbage'),
       repair: replace(lab, `${lab.node.path.slice(1)}/qemu-server/102.conf`, 'garbage', ''),
+    },
+    {
+      id: 'disks-missing-104',
+      prepare: createVm(lab, 104, { scsi0: 'local:0.01' }),
+      cause: () => rename(images104, `${images104}-away`),
+      repair: () => rename(`${images104}-away`, images104),
+    },
+    {
+      id: 'mac-020000000105',
+      prepare: steps(
+        ...[105, 106].map((vmid) => createVm(lab, vmid, { net0: 'virtio=02:00:00:00:01:05,bridge=vmbr0' })),
+        task(lab, 'qemu/105/status/start'),
+      ),
+      cause: task(lab, 'qemu/106/status/start'),
+      repair: task(lab, 'qemu/106/status/stop'),
     },
     {
       id: 'guest-state-200',

@@ -42,6 +42,7 @@ export * from './firewall/firewall.ts';
 export * from './guests/classes.ts';
 export * from './guests/guest-repair.ts';
 export * from './guests/guest-protection.ts';
+export * from './guests/guest-usage.ts';
 export * from './guests/image-build.ts';
 export * from './guests/launch.ts';
 export * from './guests/snapshot-jobs.ts';

@@ -13,6 +13,7 @@ import type { HealthMonitor } from '../health/monitor.ts';
 import type { AcceleratorResult, AcceleratorSetting } from '../host/hardware/accelerator.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import type { MetricSender } from '../metrics/exporters/sender.ts';
+import type { GuestUsageCache } from '../metrics/guest-usage.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { AccessLog } from '../node/logs/access-log.ts';
 import type { Services } from '../node/services.ts';
@@ -44,6 +45,7 @@ export interface DaemonServices extends Services {
   readonly ups: UpsWatch;
   readonly sites: SiteMonitor;
   readonly sampler: Sampler;
+  readonly guestUsage: GuestUsageCache;
   /** Resolves after a measurement of all storages that began after this call. */
   readonly measureStorages: () => Promise<void>;
   readonly metricExport: MetricExport;

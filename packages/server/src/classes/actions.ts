@@ -41,11 +41,7 @@ export function guestsOfClass(store: ConfigStore, target: StoredClass, action: P
   return members.flatMap((member) => guestsOfMember(store, member, action));
 }
 
-async function setPower(
-  run: ClassRun,
-  members: readonly Member[],
-  action: PowerAction,
-): Promise<void> {
+async function setPower(run: ClassRun, members: readonly Member[], action: PowerAction): Promise<void> {
   const { services } = run;
   const work = async (member: Member) => {
     for (const vmid of guestsOfMember(services.store, member, action)) {

@@ -118,6 +118,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     monitor: live.monitor,
     containers: live.containers,
     sampler: live.sampler,
+    guestUsage: live.guestUsage,
     metricExport: live.metricExport,
     measureStorages: () => live.measureStorages(),
     metricSender: live.metricSender,

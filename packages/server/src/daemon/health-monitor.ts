@@ -2,9 +2,11 @@
 
 import { join } from 'node:path';
 import type { DaemonServices } from '../api/daemon-services.ts';
+import type { QemuDaemonServices } from '../api/handlers/qemu/services.ts';
 import { backupsCheck } from '../backup/check/health/backups.ts';
 import { bootTestsCheck } from '../backup/check/health/boot-tests.ts';
 import { BackupInventory } from '../backup/keep/backup-inventory.ts';
+import { missingDisksCheck } from '../backup/restore/missing/health.ts';
 import { defaultJobRemedy } from '../backup/take/default-job-storage.ts';
 import { encryptionCheck } from '../backup/take/job-runs/encryption.ts';
 import { cephHealthCheck, cephVersionCheck } from '../ceph/status/health.ts';
@@ -15,6 +17,8 @@ import { withLastKnown } from '../config-store/last-known.ts';
 import { guestName, vmidWithName } from '../guests/guest-name.ts';
 import { guestStatesCheck, guestsByBridge } from '../guests/health.ts';
 import { containerVolumesCheck } from '../guests/lxc/health.ts';
+import { duplicateMacsCheck } from '../guests/network/duplicate-macs.ts';
+import { vmFileSystemsCheck } from '../guests/qemu/agent/file-systems.ts';
 import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
 import { currentHaState } from '../ha/cluster-state.ts';
 import { capacityCheck, failedGuestsCheck, failoverCheck } from '../ha/health.ts';
@@ -49,7 +53,7 @@ import { storageAvailabilityCheck } from '../storage/health.ts';
 import { jobsCheck } from '../tasks/jobs/health.ts';
 
 /** `daemon` is a function, because the daemon's services include the monitor. */
-export function createHealthMonitor(services: Services, daemon: () => DaemonServices): HealthMonitor {
+export function createHealthMonitor(services: Services, daemon: () => QemuDaemonServices): HealthMonitor {
   const { store, paths, settings, log } = services;
   return new HealthMonitor({
     node: settings.node,
@@ -70,7 +74,7 @@ export function createHealthMonitor(services: Services, daemon: () => DaemonServ
   });
 }
 
-function backgroundChecks(services: DaemonServices): HealthCheck[] {
+function backgroundChecks(services: QemuDaemonServices): HealthCheck[] {
   const { store, paths, settings, storage, resources, membership, peers } = services;
   const nameOf = (vmid: number) => guestName(store, vmid);
   const guests = () => services.guests.all();
@@ -107,6 +111,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     snapshotsCheck(services),
     standbyCheck(store),
     containerVolumesCheck(services, guests),
+    ...guestChecks(services),
     recoveriesCheck(
       store,
       (node) => membership.members?.nodes[node] !== undefined && !isOnline(node),
@@ -141,6 +146,35 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     uplinksCheck(() => guestsByBridge(store, resources.own())),
     dataFolderCheck(paths.root),
     heartbeatCheck(store, settings.node, paths.root),
+  ];
+}
+
+function guestChecks(services: QemuDaemonServices): HealthCheck[] {
+  const { store, settings, resources, guests, monitor } = services;
+  const vmidsIn = (...states: string[]) =>
+    resources.list('vm').flatMap(({ vmid, status = '' }) => (vmid && states.includes(status) ? vmid : []));
+  const isLocalVm = (vmid: number) =>
+    guests.get(vmid)?.type === 'qemu' && guests.get(vmid)?.node === settings.node;
+  const mayAsk = (vmid: number) => isLocalVm(vmid) && guests.get(vmid)?.agent && !guests.get(vmid)?.lock;
+  return [
+    vmFileSystemsCheck(
+      services,
+      () => vmidsIn('running').filter(mayAsk),
+      isLocalVm,
+      (vmid) => monitor.connection(vmid),
+      (vmid) => guestName(store, vmid),
+    ),
+    missingDisksCheck(
+      services,
+      () => guests.all(),
+      (name) =>
+        ['unknown', 'disabled'].includes(resources.get(`storage/${settings.node}/${name}`)?.status ?? ''),
+    ),
+    duplicateMacsCheck(
+      store,
+      () => vmidsIn('running', 'paused'),
+      () => vmidsIn('unknown').length > 0,
+    ),
   ];
 }
 

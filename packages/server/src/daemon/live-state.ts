@@ -32,6 +32,7 @@ import { memoryInfo } from '../host/process/procfs.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { MetricsArchive } from '../metrics/archive.ts';
 import { MetricSender } from '../metrics/exporters/sender.ts';
+import { GuestUsageCache } from '../metrics/guest-usage.ts';
 import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
@@ -52,6 +53,7 @@ export interface LiveState {
   readonly outages: Outages;
   readonly checks: ServiceMonitor;
   readonly sampler: Sampler;
+  readonly guestUsage: GuestUsageCache;
   readonly metricExport: MetricExport;
   readonly metricSender: MetricSender;
   readonly resources: ResourceTable;
@@ -153,6 +155,11 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     new MetricsArchive(services.paths.metricsDb),
     (vmid) => guestPressure(vmid, services.settings.controlGroup),
   );
+  const guestUsage = new GuestUsageCache({
+    sampler,
+    guests: () => guests.all(),
+    reportsMemory: (vmid) => balancer.usedMemory(vmid) !== undefined,
+  });
   const metricExport = new MetricExport();
   const recordExport = () =>
     metricExport.record(Math.floor(Date.now() / 1000), resources.own(), sampler.node());
@@ -180,6 +187,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     outages,
     checks,
     sampler,
+    guestUsage,
     metricExport,
     metricSender: new MetricSender({ store, log, collect }),
     resources,
@@ -209,8 +217,10 @@ export function createLiveState(services: Services, events: EventHub): LiveState
       };
       // Errors such as running out of file descriptors may be transient, so keep sampling.
       sampler.start(onSample, (error) => log.warn({ err: error }, 'measuring failed'));
+      guestUsage.start();
     },
     async close() {
+      await guestUsage.stop();
       sampler.stop();
       stopPools();
       stopStorages();

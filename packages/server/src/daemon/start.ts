@@ -51,6 +51,7 @@ import { upsPollMs } from '../node/ups/watch.ts';
 import { startTokenRenewal } from '../notifications/mail/oauth-login.ts';
 import { startSystemMail } from '../notifications/mail/system-mail.ts';
 import { Outbox } from '../notifications/outbox.ts';
+import { powerJobType } from '../power-jobs/schedule.ts';
 import { reviseRestoredDocuments } from '../procedures/restore/documents.ts';
 import { keepReplacedKeys } from '../procedures/restore/keys.ts';
 import { correctRestoredOwners } from '../procedures/restore/owners.ts';
@@ -64,7 +65,6 @@ import { interruptedClusterUpdate } from '../procedures/updates/rolling/supervis
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { beginBootHold } from '../sites/boot-hold.ts';
 import { pauseTakenOverGuests } from '../sites/pause.ts';
-import { powerJobType } from '../power-jobs/schedule.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
 import { snapshotJobType } from '../snapshot-jobs/schedule.ts';
 import { standbyJobType } from '../standby/job.ts';

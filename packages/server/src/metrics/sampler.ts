@@ -38,6 +38,8 @@ export interface GuestSample {
   readonly nics?: Readonly<Record<string, GuestTraffic>> | undefined;
   readonly diskread: number;
   readonly diskwrite: number;
+  /** Bytes per second since the previous sample. */
+  readonly diskRates?: { readonly read: number; readonly write: number };
   readonly pressure?: Pressure;
 }
 
@@ -230,10 +232,10 @@ export class Sampler {
       diskread: reading.read,
       diskwrite: reading.written,
     };
-    this.guests.set(vmid, sample);
     this.last.set(vmid, { pid, ticks, time, sample });
     const rate = (key: 'netin' | 'netout' | 'diskread' | 'diskwrite') =>
       before ? Math.max(0, sample[key] - before.sample[key]) / seconds : 0;
+    this.guests.set(vmid, { ...sample, diskRates: { read: rate('diskread'), write: rate('diskwrite') } });
     this.series(vmid).add(Math.floor(time / 1000), {
       cpu: sample.cpus,
       mem: this.usedOf(vmid, sample.memory),

@@ -71,13 +71,18 @@ export class Series {
     return point;
   }
 
-  /** Returns the points of a time frame as `{time, cpu, …}` rows, oldest first. */
-  read(frame: Timeframe, maximum = false): Record<string, number>[] {
+  /** Returns the points of a time frame, oldest first. */
+  points(frame: Timeframe): readonly Point[] {
     const { points } = frames[frame];
     const ring = this.rings.get(frame) ?? [];
     const stored = frame === 'hour' && ring.length > 0 ? [] : (this.archive?.load(frame, points) ?? []);
     const older = stored.filter(({ time }) => time < (ring[0]?.time ?? Infinity));
-    return [...older, ...ring].slice(-points).map((point) => {
+    return [...older, ...ring].slice(-points);
+  }
+
+  /** Returns the points of a time frame as `{time, cpu, …}` rows, oldest first. */
+  read(frame: Timeframe, maximum = false): Record<string, number>[] {
+    return this.points(frame).map((point) => {
       const row: Record<string, number> = { time: point.time };
       for (const [key, sum] of Object.entries(point.sum))
         row[key] = maximum ? (point.max[key] ?? 0) : sum / point.count;

@@ -36,7 +36,7 @@ function edited(store: ConfigStore, caller: Caller, before: Section, settings: S
   authorizePowerJob(caller, job);
   assertJobComplete(job);
   actionOf(job);
-  if (isNewClass) assertRoomInClass(store, settings.class);
+  if (isNewClass) assertRoomInClass(store, settings.class ?? '');
   const vmids = [...vmidsIn(settings.vmid)];
   for (const vmid of vmids) requireGuestOwner(store, vmid);
   return withValues(job, {

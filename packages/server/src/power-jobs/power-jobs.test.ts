@@ -96,6 +96,12 @@ test('shuts down an HA guest only with force-stop', async () => {
 });
 
 test('refuses a job while a node has the previous release', async () => {
-  const members = JSON.stringify({ name: 'test', version: 1, nodes: { pve2: { id: 2, address: '192.0.2.2', port: 8006, fingerprint: '', publicKey: '', features: [] } } });
+  const members = JSON.stringify({
+    name: 'test',
+    version: 1,
+    nodes: {
+      pve2: { id: 2, address: '192.0.2.2', port: 8006, fingerprint: '', publicKey: '', features: [] },
+    },
+  });
   await expect(setUp({ [membersPath]: members })).rejects.toThrow('after all nodes have been upgraded');
 });

@@ -12,11 +12,13 @@ import { protectCommands } from './protect.ts';
 import { removeCommand } from './remove.ts';
 import { restoreCommand } from './restore.ts';
 import { sshCommand } from './ssh.ts';
+import { topCommand } from './top.ts';
 import { withTrashList, withTrashRemoval, withTrashRestore } from './trash.ts';
 import { undoCommands } from './undo.ts';
 
 export const everydayCommands: readonly LocalCommand[] = [
   withTrashList(listCommand),
+  topCommand,
   ...powerCommands,
   sshCommand,
   execCommand,

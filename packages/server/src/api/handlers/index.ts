@@ -4,7 +4,6 @@
  */
 
 import type { HandlerTable } from '../handler-table.ts';
-import { powerJobHandlers } from './guests/power-jobs.ts';
 import { openidHandlers } from './access/access-openid.ts';
 import { auditHandlers } from './access/audit.ts';
 import { loginLinkHandlers } from './access/login-link.ts';
@@ -29,6 +28,7 @@ import { bulkIndexHandlers } from './guests/bulk-action.ts';
 import { execHandlers } from './guests/exec.ts';
 import { repairHandlers } from './guests/guest-repair.ts';
 import { placementHandlers } from './guests/placement.ts';
+import { powerJobHandlers } from './guests/power-jobs.ts';
 import { snapshotJobHandlers } from './guests/snapshot-jobs.ts';
 import { haHandlers } from './ha/ha.ts';
 import { haStatusHandlers } from './ha/ha-status.ts';

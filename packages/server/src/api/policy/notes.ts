@@ -3,14 +3,12 @@
  * are never task warnings, which clients such as Terraform treat as a failure.
  */
 
-import { powerJobCreate, powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
-import { powerJobSection } from '../../power-jobs/jobs.ts';
-import { powerJobProblems } from '../../power-jobs/run.ts';
 import { availableParallelism, totalmem } from 'node:os';
 import type { Method } from '@ryokan/api/method.ts';
 import { backupJobCreate, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { presetCreate } from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { matchers } from '@ryokan/api/methods/cluster/notifications.ts';
+import { powerJobCreate, powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { snapshotJobCreate, snapshotJobUpdate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { lxcConfigSet, lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
@@ -32,6 +30,8 @@ import type { Services } from '../../node/services.ts';
 import { requireSection } from '../../notifications/config.ts';
 import { subscriptionNotes } from '../../notifications/edit.ts';
 import { ruleProblems } from '../../notifications/impossible-rules.ts';
+import { powerJobSection } from '../../power-jobs/jobs.ts';
+import { powerJobProblems } from '../../power-jobs/run.ts';
 import { vmidOfJob } from '../../replication/job-changes.ts';
 import { hasReplicableVolumes, noVolumesText } from '../../replication/source/volumes.ts';
 import { guestsOfJob, snapshotJobSection } from '../../snapshot-jobs/jobs.ts';

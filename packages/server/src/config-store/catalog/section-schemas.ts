@@ -1,6 +1,5 @@
 /** The section types of each file in the section format, and their options. storage.cfg has a syntax of its own. */
 
-import { powerJobCreate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { standbyJobCreate } from '@ryokan/api/methods/backup/standby.ts';
 import { realmSyncJobCreate } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
@@ -13,6 +12,7 @@ import {
   smtpTargets,
   webhookTargets,
 } from '@ryokan/api/methods/cluster/notifications.ts';
+import { powerJobCreate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { snapshotJobCreate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { haGroupCreate, haResourceCreate, haRuleCreate } from '@ryokan/api/methods/ha/ha.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';

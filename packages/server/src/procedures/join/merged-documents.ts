@@ -3,7 +3,6 @@
  * at any time.
  */
 
-import { isGuestJob } from '../../backup/core/job-selection.ts';
 import {
   formatSavedKeys,
   formatShadow,
@@ -16,6 +15,7 @@ import { adminUser } from '../../access/initialize.ts';
 import { formatTfaConfig, parseTfaConfig } from '../../access/second-factor/tfa-config.ts';
 import { aclNode, parseUserConfig, type RoleFlags, rootUser } from '../../access/user-config.ts';
 import { formatUserConfig } from '../../access/user-config-text.ts';
+import { isGuestJob } from '../../backup/core/job-selection.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type Approvals, approvalsDocument, approvalsPath } from '../../config-store/documents/approvals.ts';
 import {

@@ -148,6 +148,11 @@ function useColumns(hideNode: boolean, hasTags: boolean): Column<Resource>[] {
 
 const dash = <span className="ry-subtle">–</span>;
 
+const withColumn = (columns: readonly Column<Resource>[], extra: Column<Resource>): Column<Resource>[] =>
+  columns
+    .filter(({ key }) => !['tags', 'ip', 'size', 'uptime'].includes(key))
+    .flatMap((column) => (column.key === 'name' ? [column, extra] : [column]));
+
 /** A table of guests, nodes and storages. */
 export function ResourceTable(props: {
   rows: readonly Resource[];
@@ -155,9 +160,16 @@ export function ResourceTable(props: {
   empty: ReactNode;
   actions?: ReactNode;
   hideNode?: boolean;
+  /** Shown after the name, in place of the columns that the width does not allow beside it. */
+  extraColumn?: Column<Resource> | undefined;
 }) {
   const t = useT();
   const filter = useMemo(() => filterBy(t), [t]);
+  const { extraColumn } = props;
+  const columns = useColumns(
+    props.hideNode ?? false,
+    props.rows.some(({ tags }) => tags),
+  );
   return (
     <DataTable<Resource>
       label={props.label}
@@ -166,10 +178,7 @@ export function ResourceTable(props: {
       rowKey={({ id, uid }) => `${id} ${uid}`}
       filterBy={filter}
       initialSort={{ key: 'id' }}
-      columns={useColumns(
-        props.hideNode ?? false,
-        props.rows.some(({ tags }) => tags),
-      )}
+      columns={extraColumn ? withColumn(columns, extraColumn) : columns}
       empty={props.empty}
       actions={props.actions}
       menu={useGuestRowMenu()}

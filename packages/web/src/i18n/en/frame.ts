@@ -58,7 +58,12 @@ export const frame = {
   'search.kind': 'Type',
   'search.nodes': 'Nodes',
   'search.nothing': 'No objects of this type',
+  'search.oversized': 'Oversized guests',
+  'search.starved': 'Starved guests',
   'search.storages': 'Storages',
+  'sizing.reason': 'Last 30 days',
+  'sizing.unknown':
+    'Guests that cannot be judged, because they have run for less than 7 days or their node does not respond: {{guests}}',
   'tab.audit': 'Audit log',
   'tab.agent': 'Guest agent',
   'tab.cluster': 'Cluster',

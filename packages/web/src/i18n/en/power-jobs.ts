@@ -5,8 +5,10 @@ export const powerJobs = {
   'powerJob.class': 'Class',
   'powerJob.editTitle': 'Edit power job',
   'powerJob.force': 'Stop guests that do not shut down in time',
-  'powerJob.forceHelp': 'Their unsaved data is lost. Without this option, they keep running, and guests under HA are not shut down.',
-  'powerJob.help': 'The job runs with your permissions and follows the start order. A run that is missed by more than 5 minutes is not made up.',
+  'powerJob.forceHelp':
+    'Their unsaved data is lost. Without this option, they keep running, and guests under HA are not shut down.',
+  'powerJob.help':
+    'The job runs with your permissions and follows the start order. A run that is missed by more than 5 minutes is not made up.',
   'powerJob.noClass': 'None',
   'powerJob.none': 'No power jobs',
   'powerJob.noneBody': 'A power job starts or shuts down guests or a class on a schedule.',

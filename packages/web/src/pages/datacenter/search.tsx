@@ -5,9 +5,11 @@ import { type Grouping, groupings, groupsOf, guestGroups, ungroupedLabels } from
 import { useResources } from '../../api/hooks.ts';
 import { isGuest, needsAttention, type Resource } from '../../api/rows.ts';
 import { Empty } from '../../components/feedback/empty.tsx';
+import { Loaded } from '../../components/feedback/loaded.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { ResourceTable } from '../../components/tables/resource-table.tsx';
 import { useT } from '../../i18n/index.ts';
+import { useSizing } from '../guest/sizing.tsx';
 
 /** Table of the guests, or of other resources. The filters for type, pool and tag are stored in the URL. */
 export default function SearchPage() {
@@ -15,6 +17,8 @@ export default function SearchPage() {
   const { rows, loaded } = useResources();
   const [search, setSearch] = useSearchParams();
   const kind = search.get('kind') ?? 'guest';
+  const isBySizing = kind === 'oversized' || kind === 'starved';
+  const { answer, verdicts, column } = useSizing(isBySizing);
   const shown = useMemo(
     () =>
       rows.filter((row) => {
@@ -24,20 +28,23 @@ export default function SearchPage() {
         }
         if (kind === 'guest') return isGuest(row);
         if (kind === 'attention') return isGuest(row) && needsAttention(row);
+        if (isBySizing) return isGuest(row) && verdicts.get(row.vmid)?.sizing === kind;
         if (kind === 'all') return isGuest(row) || row.type === 'node' || row.type === 'storage';
         return row.type === kind;
       }),
-    [rows, kind, search],
+    [rows, kind, search, isBySizing, verdicts],
   );
   if (!loaded) return <Loading />;
-  return (
+  const unknown = answer.data?.filter(({ sizing }) => sizing === 'unknown').length ?? 0;
+  const table = (
     <ResourceTable
+      extraColumn={isBySizing ? column : undefined}
       label={t('tab.search')}
       rows={shown}
       empty={
         <Empty
           of={kind === 'storage' ? 'storages' : 'guests'}
-          title={t(groupings.some((by) => search.has(by)) ? 'tree.nothing' : 'search.nothing')}
+          title={t(isBySizing || groupings.some((by) => search.has(by)) ? 'tree.nothing' : 'search.nothing')}
         />
       }
       actions={
@@ -61,6 +68,8 @@ export default function SearchPage() {
             <FormSelectOption value="all" label={t('search.all')} />
             <FormSelectOption value="guest" label={t('search.guests')} />
             <FormSelectOption value="attention" label={t('search.attention')} />
+            <FormSelectOption value="oversized" label={t('search.oversized')} />
+            <FormSelectOption value="starved" label={t('search.starved')} />
             <FormSelectOption value="qemu" label={t('summary.machines')} />
             <FormSelectOption value="lxc" label={t('summary.containers')} />
             <FormSelectOption value="node" label={t('search.nodes')} />
@@ -69,6 +78,17 @@ export default function SearchPage() {
         </>
       }
     />
+  );
+  if (!isBySizing) return table;
+  return (
+    <Loaded answer={answer}>
+      {() => (
+        <>
+          {table}
+          {unknown > 0 ? <p className="ry-subtle">{t('sizing.unknown', { guests: unknown })}</p> : null}
+        </>
+      )}
+    </Loaded>
   );
 }
 

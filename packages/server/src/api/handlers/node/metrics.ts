@@ -4,6 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
+import { guestUsage, nodeGuestUsage } from '@ryokan/api/methods/guests/guest-usage.ts';
 import {
   clusterTrends,
   lxcRrd,
@@ -24,6 +25,7 @@ import { drawGraph } from '../../../metrics/graph.ts';
 import { type GuestPoints, type HistoryQuery, mergePoints } from '../../../metrics/guest-history.ts';
 import { frames } from '../../../metrics/series.ts';
 import { trendOf } from '../../../metrics/trend.ts';
+import { rankGuests, type UsageByNode } from '../../../status/guest-ranking.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, type HandlerTable, PictureReply } from '../../handler-table.ts';
 
@@ -87,6 +89,13 @@ export function metricsHandlers(table: HandlerTable, services: DaemonServices): 
       return { vmid, cpu: trendOf(points, 'cpu', cpus, now), mem: trendOf(points, 'mem', maxmem, now) };
     });
   });
+  table.on(nodeGuestUsage, (_params, call) =>
+    services.guestUsage.read((vmid) => call.can(`/vms/${vmid}`, ['VM.Audit'])),
+  );
+  table.on(guestUsage, async (params, call) => {
+    const reports = await usageInCluster(services);
+    return rankGuests(services.resources.listFor(call, 'vm'), reports, params);
+  });
   table.on(qemuRrd, async (params) =>
     draw(`qemu-${params.vmid}`, params, await guestPoints('qemu', params.vmid, params)),
   );
@@ -126,4 +135,22 @@ async function recordedInCluster(
     others.map((node) => client.getOnce(node, nodeGuestMetrics, { ...params, node }).catch(() => [])),
   );
   return [...recordedHere(services, vmids, query), ...responses.flat()];
+}
+
+/** Omits the nodes that are offline, too slow, or respond with an error. */
+async function usageInCluster(services: DaemonServices): Promise<UsageByNode> {
+  const { membership, peers, settings } = services;
+  const nodes = Object.keys(membership.members?.nodes ?? {});
+  const client = clusterClient(services, { signal: AbortSignal.timeout(peerTimeoutMs) });
+  const requests = nodes
+    .filter((node) => node !== settings.node && peers.isOnline(node))
+    .map(async (node) => [node, await client.getOnce(node, nodeGuestUsage, { node })] as const);
+  const [own, others] = await Promise.all([
+    services.guestUsage.read(() => true),
+    Promise.allSettled(requests),
+  ]);
+  return new Map([
+    [settings.node, own],
+    ...others.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])),
+  ]);
 }

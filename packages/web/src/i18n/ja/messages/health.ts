@@ -227,6 +227,22 @@ export const health = {
   'health.lvmUnwritable': 'LVM ボリュームグループ「{0}」のボリュームに書き込めません。',
   'health.lvmUnwritableRemedy':
     'journalctl -k で原因を確認してください。シンプールがいっぱいの場合は拡張してください。メタデータが破損している場合は、バックアップを確認してから man lvmthin を参照してください。',
+  'health.disksUnknown': 'ストレージ「{0}」にゲストのディスクが存在するかどうかを確認できません。',
+  'health.disksUnknownRemedy':
+    'このノードでストレージを利用できるようにしてください。ストレージが失われた場合は、「vzdump missing-disks」でバックアップからリストアできる内容を確認できます。',
+  'health.duplicateMac':
+    '複数の実行中のゲストが MAC アドレス {0} を使用しているため、通信が不安定になります。',
+  'health.duplicateMacApart':
+    '複数の実行中のゲストが、別々のブリッジまたは VLAN で MAC アドレス {0} を使用しています。',
+  'health.duplicateMacRemedy':
+    '1 台を除くすべてのゲストでネットワークデバイスを編集し、MAC アドレスを空にして新しいアドレスを割り当ててください。',
+  'health.guestDisksMissing': '{0} のディスクがストレージに存在しません。',
+  'health.guestDisksMissingRemedy':
+    'ゲストが実行中の場合は、停止する前にデータをコピーしてください。「vzdump missing-disks」で、バックアップからリストアできる内容を確認できます。',
+  'health.vmFileSystemFull': '{0} のファイルシステムの使用率が {1} % です。',
+  'health.vmFileSystemFullRemedy':
+    'VM 内のファイルを削除するか、「qm disk resize」でディスクを拡張してからファイルシステムを拡張してください。',
+  'health.vmFileSystems': 'ゲストエージェントの報告: {0}',
   'health.guestDown': '{0} は、エラーのため動作していません。',
   'health.guestImpaired': '{0} は正常に動作していません。',
   'health.bondDegraded': 'ボンド「{0}」で動作しているリンクは {2} 本中 {1} 本です。',

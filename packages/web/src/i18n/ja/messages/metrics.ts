@@ -1,5 +1,10 @@
 /** Japanese messages about metrics and their graphs. */
 export const metrics = {
+  'metrics.cpuBusy': 'CPU の平均使用率 {0} %',
+  'metrics.cpuIdle': '{1} vCPU に対し、通常のピークは {0} vCPU',
+  'metrics.cpuWaits': '稼働時間の {0} % で CPU 待ちが発生',
+  'metrics.memoryFull': 'メモリの平均使用率 {0} %',
+  'metrics.memoryIdle': 'メモリ {1} に対し、ピークは {0}',
   'metrics.noSource': 'データソースを 1 つ以上指定してください (例: cpu)。',
   'metrics.tooManySources': '1 つのグラフに表示できるデータソースは {0} 個までです。',
   'metrics.unknownSource': 'データソース「{0}」は存在しません。',

@@ -41,8 +41,7 @@ interface Props<Job extends ListedJob> {
 }
 
 type OpenDialog<Job> =
-  | { readonly dialog: 'edit'; readonly job?: Job }
-  | { readonly dialog: 'remove' | 'runs'; readonly job: Job };
+  { readonly dialog: 'edit'; readonly job?: Job } | { readonly dialog: 'remove' | 'runs'; readonly job: Job };
 
 /** Lists the jobs of one type, with their results and the actions that all types have. */
 export function JobTable<Job extends ListedJob>(props: Props<Job>) {
@@ -63,7 +62,10 @@ export function JobTable<Job extends ListedJob>(props: Props<Job>) {
       onClick: () => setOpen({ dialog: 'remove', job }),
     },
   ];
-  const menu = { nameOf: ({ id }: Job) => id, entries: (job: Job) => (props.canModify(job) ? entries(job) : []) };
+  const menu = {
+    nameOf: ({ id }: Job) => id,
+    entries: (job: Job) => (props.canModify(job) ? entries(job) : []),
+  };
   return (
     <>
       <DataTable<Job>
@@ -93,7 +95,10 @@ export function JobTable<Job extends ListedJob>(props: Props<Job>) {
   );
 }
 
-function useColumns<Job extends ListedJob>({ columns = [], guestsOf }: Props<Job>, showRuns: (job: Job) => void): Column<Job>[] {
+function useColumns<Job extends ListedJob>(
+  { columns = [], guestsOf }: Props<Job>,
+  showRuns: (job: Job) => void,
+): Column<Job>[] {
   const t = useT();
   const inWords = useScheduleWords();
   return [

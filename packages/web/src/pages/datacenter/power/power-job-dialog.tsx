@@ -38,10 +38,12 @@ export function PowerJobDialog(props: {
     // A new job selects nothing, so that accepting the form cannot shut down all guests.
     guests: selectionOf(job ?? {}),
   });
-  const form = useEditForm(powerJobUpdate, job, { action: 'shutdown', schedule: 'mon..fri 19:00', enabled: true }, [
-    'timeout',
-    'force-stop',
-  ]);
+  const form = useEditForm(
+    powerJobUpdate,
+    job,
+    { action: 'shutdown', schedule: 'mon..fri 19:00', enabled: true },
+    ['timeout', 'force-stop'],
+  );
   const isAdministrator = hasAreaPrivilege('dc', 'Sys.Modify');
   const pools = [...new Set([...classes.map(({ poolid }) => poolid), ...(job?.class ? [job.class] : [])])];
   const pool = fields.pool ?? (isAdministrator ? '' : (pools[0] ?? ''));
@@ -88,7 +90,14 @@ export function PowerJobDialog(props: {
       {pool === '' && isAdministrator ? <GuestSelectionFields {...bind('guests')} /> : null}
       {action === 'shutdown' ? (
         <>
-          <NumberField id="timeout" label={t('powerJob.timeout')} min={1} max={3600} whole {...form.text('timeout')} />
+          <NumberField
+            id="timeout"
+            label={t('powerJob.timeout')}
+            min={1}
+            max={3600}
+            whole
+            {...form.text('timeout')}
+          />
           <CheckField
             id="force-stop"
             label={t('powerJob.force')}
