@@ -1,4 +1,4 @@
-/** Starts and shuts down guests and a class on a schedule, on an untouched node and with the command line only. */
+/** Starts and shuts down guests and a class on a schedule, on an untouched node and with the command line. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ensureTiny } from '../support/images/built-in-image.ts';
 import { type Journey, startJourney } from '../support/node/journey.ts';
@@ -7,10 +7,6 @@ const timeout = 600_000;
 let journey: Journey;
 
 const ryokan = (line: string, ...more: string[]) => journey.ryokan(line, ...more);
-const fails = (line: string, text: string) =>
-  expect(ryokan(line).catch(({ stdout, stderr }) => `failed: ${stdout}${stderr}`)).resolves.toMatch(
-    new RegExp(`^failed: .*${text}`, 's'),
-  );
 const running = async () =>
   (await journey.json<{ name: string; status: string }[]>('list'))
     .filter(({ status }) => status === 'running')
@@ -42,7 +38,8 @@ test('shuts guests down at their time, and starts them in their order', { timeou
 test('waits for a locked guest, and spares a new guest that has a listed VMID', { timeout }, async () => {
   await ryokan('stop web');
   await ryokan('pct destroy 100');
-  await ryokan('launch tiny wiki --container --disk 1 --vmid 100');
+  await ryokan('launch tiny wiki --container --disk 1');
+  expect(await ryokan('pct config 100')).toContain('wiki');
   await ryokan('pct set 101 --lock backup');
   await ryokan('power-job set evening --schedule', soon());
   await waitForResult('evening').toBe('running');
@@ -55,7 +52,7 @@ test('waits for a locked guest, and spares a new guest that has a listed VMID', 
 test('fails, and leaves a VM running that ignores the shutdown', { timeout }, async () => {
   await ryokan('qm create 200 --name deaf --memory 32 --start 1');
   await ryokan('power-job add deaf --action shutdown --vmid 200 --timeout 1 --schedule 2099-01-01');
-  await fails('power-job run deaf', 'failed for 1 of 1 guests');
+  expect(await journey.withCodes([1, 255], 'power-job run deaf')).toContain('failed for 1 of 1 guests');
   expect(await running()).toContain('deaf');
   await ryokan('power-job set deaf --force-stop 1');
   await ryokan('power-job run deaf');
@@ -63,22 +60,23 @@ test('fails, and leaves a VM running that ignores the shutdown', { timeout }, as
 });
 
 test('lets a teacher schedule only her class, for as long as she has an account', { timeout }, async () => {
-  const as = '--as sato@pve';
-  for (const user of ['sato', 'ann']) await ryokan(`pveum user add ${user}@pve`);
+  const sato = await journey.addUser('sato@pve');
+  await ryokan('pveum user add ann@pve');
   await ryokan('pveum group add pupils');
   await ryokan('pveum user modify ann@pve --groups pupils');
   await ryokan(
     'class create linux --group pupils --teacher sato@pve --image tiny --container --guest-disk 1',
   );
-  const add = `power-job add lesson --action start ${as}`;
-  await fails(`${add} --schedule daily --vmid 101`, 'Permission check failed');
-  await fails(`${add} --schedule daily --class other`, 'Permission check failed');
-  await fails(`power-job run morning ${as}`, 'Permission check failed');
-  await ryokan(`${add} --class linux --schedule`, soon());
+  const [path, job] = ['/cluster/jobs/power', { id: 'lesson', action: 'start', schedule: 'daily' }];
+  for (const guests of [{ vmid: 101 }, { class: 'other' }, { all: 1 }])
+    expect((await sato.request('POST', path, { ...job, ...guests })).status).toBe(403);
+  expect((await sato.request('POST', `${path}/morning/run`)).status).toBe(403);
+  await sato.call('POST', path, { ...job, class: 'linux', schedule: soon() });
+  expect((await sato.request('PUT', `${path}/lesson`, { all: 1 })).status).toBe(403);
   await waitForResult('lesson').toBe('ok');
   expect(await running()).toHaveLength(2);
-  expect(await journey.json(`power-job list ${as}`)).toMatchObject([{ id: 'lesson', owner: 'sato@pve' }]);
-  await ryokan(`power-job set lesson ${as} --action shutdown --schedule`, soon());
+  expect(await sato.get(path)).toMatchObject([{ id: 'lesson', owner: 'sato@pve' }]);
+  await sato.call('PUT', `${path}/lesson`, { action: 'shutdown', schedule: soon() });
   await ryokan('pveum user modify sato@pve --enable 0');
   await waitForResult('lesson').toBe('failed');
   expect(await running()).toHaveLength(2);

@@ -1,4 +1,4 @@
-/** Finds busy, oversized and broken guests on an untouched node, with the command line only. */
+/** Finds busy, oversized and broken guests on an untouched node, with the command line. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { GuestUsage } from '@ryokan/api/methods/guests/guest-usage.ts';
@@ -16,7 +16,7 @@ let journey: Journey;
 const ryokan = (line: string, ...more: string[]) => journey.ryokan(line, ...more);
 const top = async (options: string) =>
   (await journey.json<GuestUsage[]>(`top ${options}`)).map(({ name }) => name);
-const doctor = () => ryokan('doctor --refresh 1').catch(({ stdout }) => String(stdout));
+const doctor = () => journey.withCodes([0, 1, 2, 3], 'doctor --refresh 1');
 
 beforeAll(async () => {
   await ensureTiny();
@@ -29,13 +29,13 @@ test('ranks the guests that the user may see', { timeout }, async () => {
   await ryokan('pct exec 101 -- sh -c', '(while :; do :; done) >/dev/null 2>&1 </dev/null &');
   await expect.poll(() => top('--limit 1'), waitOptions).toEqual(['busy']);
   const table = await ryokan('top --sort cpu');
-  console.log(table);
   expect(table).toMatch(/^\s*101 +busy .* unknown\s*\n\s*100 +idle /m);
   await ryokan('stop busy --force');
-  await ryokan('pveum user add ann@pve');
-  expect(await top('--as ann@pve')).toEqual([]);
+  const ann = await journey.addUser('ann@pve');
+  for (const path of ['/cluster', journey.node.path])
+    expect(await ann.get(`${path}/guest-usage`)).toEqual([]);
   await ryokan('pveum acl modify /vms/100 --users ann@pve --roles PVEAuditor');
-  expect(await top('--as ann@pve')).toEqual(['idle']);
+  expect(await ann.get('/cluster/guest-usage')).toMatchObject([{ name: 'idle' }]);
 });
 
 test('calls a guest oversized after a week of metrics, until it is resized', { timeout }, async () => {

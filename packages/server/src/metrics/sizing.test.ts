@@ -124,7 +124,6 @@ test('summarizes 1,000 guests in slices, and reads no history for a request', {
     sizing: 'oversized',
   });
   const { user, system } = process.threadCpuUsage(cpu);
-  console.log('FIGURES', refreshMs, delay.max / 1e6, (user + system) / 1000);
   expect(rows).toHaveLength(1000);
   // Relative limits hold on a busy machine too.
   expect(delay.count).toBeGreaterThan(5);

@@ -17,6 +17,11 @@ import { powerJobType } from './schedule.ts';
 const root = partial<Caller>({ user: 'root@pam', can: () => true, authorize() {} });
 const at = (time: string) => vi.setSystemTime(new Date(`2027-03-01T${time}Z`));
 
+function clusterWith(features: string[]) {
+  const pve2 = { id: 2, address: '192.0.2.2', port: 8006, fingerprint: '', publicKey: '', features };
+  return { [membersPath]: JSON.stringify({ name: 'test', version: 1, nodes: { pve2 } }) };
+}
+
 async function setUp(documents: Record<string, string> = {}) {
   vi.useFakeTimers();
   at('12:00:00');
@@ -86,7 +91,10 @@ test('selects the guests of other nodes, but no template', async () => {
 });
 
 test('shuts down an HA guest only with force-stop', async () => {
-  const { services, store, job } = await setUp({ 'ha/resources.cfg': 'vm: 100\n\tstate started\n' });
+  const { services, store, job } = await setUp({
+    ...clusterWith(['power-jobs']),
+    'ha/resources.cfg': 'vm: 100\n\tstate started\n',
+  });
   const act = async (_vmids: readonly number[], action: BulkAction) => Number(!action.appliesTo(true, 100));
   expect(powerJobProblems(store, job()).join()).toContain('force-stop');
   await expect(runPowerJob(services, job(), testTask(), act)).rejects.toThrow('force-stop');
@@ -96,12 +104,5 @@ test('shuts down an HA guest only with force-stop', async () => {
 });
 
 test('refuses a job while a node has the previous release', async () => {
-  const members = JSON.stringify({
-    name: 'test',
-    version: 1,
-    nodes: {
-      pve2: { id: 2, address: '192.0.2.2', port: 8006, fingerprint: '', publicKey: '', features: [] },
-    },
-  });
-  await expect(setUp({ [membersPath]: members })).rejects.toThrow('after all nodes have been upgraded');
+  await expect(setUp(clusterWith([]))).rejects.toThrow('after all nodes have been upgraded');
 });

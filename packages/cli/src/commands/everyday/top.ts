@@ -54,7 +54,8 @@ export const topCommand: LocalCommand = {
     const { data } = await api.call('GET', '/cluster/guest-usage', params);
     const rows = (data as GuestUsage[]).filter(({ status }) => isBySizing || status !== 'stopped');
     const isScreen = system.stdoutIsTerminal && output.format === 'text';
-    const limit = Math.max(0, Number(singleParam(parsed, 'limit') ?? (isScreen ? screenRows : 0))) || rows.length;
+    const limit =
+      Math.max(0, Number(singleParam(parsed, 'limit') ?? (isScreen ? screenRows : 0))) || rows.length;
     const code = await printRows(session, rows.slice(0, limit), titles, (row) =>
       cellsOf(row as GuestUsage, isBySizing),
     );
