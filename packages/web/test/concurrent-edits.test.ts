@@ -140,7 +140,7 @@ test('the backup job dialog does not drop a guest that was added since it opened
     await page.goto(`${server.url}/datacenter/backups`);
     await button(page, 'Actions for some').click();
     await page.getByRole('menuitem', { name: 'Edit' }).click();
-    await page.getByLabel('Guests to back up').fill('103');
+    await page.getByLabel('Guests to include').fill('103');
     await page.getByRole('checkbox', { name: /^VM 103/ }).check();
     vmid = '100,101';
     await button(page.getByRole('dialog'), 'Save').click();

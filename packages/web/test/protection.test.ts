@@ -57,7 +57,7 @@ test('a backup job shows its last run, and a new one gets the backup storage and
     await page.keyboard.press('Escape');
     await page.getByRole('button', { name: 'Add backup job' }).click();
     await page.locator('#guests').selectOption('some');
-    await page.getByLabel('Guests to back up').fill('103');
+    await page.getByLabel('Guests to include').fill('103');
     await page.getByRole('checkbox', { name: /^VM 103/ }).check();
     expect(await submit(page, inDialog(page, 'Add'))).toMatchObject({ storage: 'backup-nfs', vmid: '103' });
   });

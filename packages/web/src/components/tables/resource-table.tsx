@@ -151,7 +151,8 @@ const dash = <span className="ry-subtle">–</span>;
 const withColumn = (columns: readonly Column<Resource>[], extra: Column<Resource>): Column<Resource>[] =>
   columns
     .filter(({ key }) => !['tags', 'ip', 'size', 'uptime'].includes(key))
-    .flatMap((column) => (column.key === 'name' ? [column, extra] : [column]));
+    .flatMap((column) => (column.key === 'name' ? [column, extra] : [column]))
+    .map((column) => (column.key === 'status' ? { ...column, wide: true } : column));
 
 /** A table of guests, nodes and storages. */
 export function ResourceTable(props: {
@@ -173,6 +174,7 @@ export function ResourceTable(props: {
   return (
     <DataTable<Resource>
       label={props.label}
+      wraps={extraColumn !== undefined}
       rows={props.rows}
       // A new guest must not inherit the selection of a removed guest with the same VMID.
       rowKey={({ id, uid }) => `${id} ${uid}`}

@@ -15,7 +15,7 @@ export const guestProtection = {
   'backupJob.count_one': '{{count}} guest',
   'backupJob.count_other': '{{count}} guests',
   'backupJob.excludedGuests': 'Guests to exclude',
-  'backupJob.includedGuests': 'Guests to back up',
+  'backupJob.includedGuests': 'Guests to include',
   'backupJob.job': 'Job',
   'backupJob.noFurtherRuns': 'No further runs',
   'backupJob.lastResult': 'Last result',

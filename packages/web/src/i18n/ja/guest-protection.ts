@@ -15,7 +15,7 @@ export const guestProtection = {
   'backupJob.allNodes': 'すべてのノード',
   'backupJob.count_other': 'ゲスト {{count}} 台',
   'backupJob.excludedGuests': '除外するゲスト',
-  'backupJob.includedGuests': 'バックアップするゲスト',
+  'backupJob.includedGuests': '対象のゲスト',
   'backupJob.job': 'ジョブ',
   'backupJob.noFurtherRuns': '今後の実行予定なし',
   'backupJob.lastResult': '前回の結果',

@@ -32,7 +32,8 @@ export default function PowerJobs() {
             {
               key: 'action',
               title: t('powerJob.action'),
-              width: 'min(9rem, max(12vw, 5.5rem))',
+              width: '9rem',
+              wide: true,
               sort: (job) => job.action,
               render: (job) => t(job.action === 'start' ? 'guest.start' : 'guest.shutdown'),
             },
