@@ -54,6 +54,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/datacenter/notifications/target-dialog.tsx': [4, dropped],
   'pages/datacenter/notifications/target-fields.tsx': [13, 'optionsOf'],
   'pages/datacenter/options/option-dialog.tsx': [5, 'writeOption'],
+  'pages/datacenter/power/power-job-dialog.tsx': [4, dropped],
   'pages/datacenter/realms/realm-dialogs.tsx': [2, dropped],
   'pages/datacenter/realms/realm-fields.tsx': [3, fixed],
   'pages/datacenter/reclaim/reclaim-dialogs.tsx': [1, fixed],

@@ -54,6 +54,7 @@ export function PowerJobDialog(props: {
   const selection = pool ? { class: pool } : selectionParams(fields.guests);
   const values = { id, action, schedule, ...selection } as const;
   const exclusions = pool ? {} : { exclude: selectionParams(fields.guests).exclude ?? '' };
+  const hidden = action === 'start' ? { timeout: undefined, 'force-stop': undefined } : {};
   return (
     <FormDialog
       title={t(job ? 'powerJob.editTitle' : 'powerJob.add')}
@@ -62,8 +63,8 @@ export function PowerJobDialog(props: {
       onClose={onClose}
       request={
         job
-          ? requestOf(powerJobUpdate, { ...form.changesWith(exclusions), ...values })
-          : requestOf(powerJobCreate, { ...form.values, ...values })
+          ? requestOf(powerJobUpdate, { ...form.changesWith({ ...exclusions, ...hidden }), ...values })
+          : requestOf(powerJobCreate, { ...form.valuesWith(hidden), ...values })
       }
       refresh={[powerJobs]}
     >
