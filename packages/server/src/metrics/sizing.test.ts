@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { expect, onTestFinished, test } from 'vitest';
 import { rankGuests } from '../status/guest-ranking.ts';
@@ -75,7 +78,9 @@ test.each([
 });
 
 function cacheOf(guests: readonly { vmid: number; uid: string; rtime?: number }[]): GuestUsageCache {
-  const archive = new MetricsArchive(':memory:');
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-sizing-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const archive = new MetricsArchive(join(folder, 'metrics.db'));
   const points = pointsOf(35, { cpu: 0.1 }).map((point) => ['month', point] as const);
   for (const { vmid } of guests) archive.series(`guest/${vmid}`).save(points);
   const cache = new GuestUsageCache({
