@@ -1,6 +1,6 @@
 /** Handlers for snapshot jobs and the expiry of snapshots. */
 
-import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { guestProtection } from '@ryokan/api/methods/guests/guest-protection.ts';
 import {
@@ -16,7 +16,7 @@ import {
 } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { isEmptySelection, selectionIn, selectionOf, vmidsIn } from '../../../backup/core/job-selection.ts';
+import { isEmptySelection, selectionOf } from '../../../backup/core/job-selection.ts';
 import { createGuestJob, updateGuestJob } from '../../../backup/take/job-changes.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
@@ -36,12 +36,15 @@ import { snapshotLimitsOf } from '../../../snapshot-jobs/limits.ts';
 import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
 import { runAt, startSnapshotJob } from '../../../snapshot-jobs/schedule.ts';
 import { jobOverview, trackRun } from '../../../tasks/jobs/history.ts';
-import { jobDigest, jobs, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
+import { removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import { jobUser } from '../../../tasks/tasks.ts';
 import { randomId } from '../../../util/random-id.ts';
 import { deletedSnapshot } from '../../consequences/snapshots.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { GuestJobAccess } from '../../policy/guest-jobs.ts';
+
+const accessOf = ({ store }: Services) => new GuestJobAccess(store, type, ['VM.Snapshot']);
 
 export function snapshotJobTaskHandlers(table: HandlerTable, services: Services): void {
   const { store } = services;
@@ -69,16 +72,9 @@ export function snapshotJobTaskHandlers(table: HandlerTable, services: Services)
 
 export function snapshotJobHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store } = services;
-  table.on(snapshotJobs, (_params, call) =>
-    jobs(store, type)
-      .filter((job) => maySee(call, job))
-      .map((job) => formatJob(services, job)),
-  );
-  table.on(snapshotJob, ({ id }, call) => {
-    const job = requireJob(store, type, id);
-    if (!maySee(call, job)) throw forbidden('VM.Audit');
-    return formatJob(services, job);
-  });
+  const access = accessOf(services);
+  table.on(snapshotJobs, (_params, call) => access.visibleJobs(call).map((job) => formatJob(services, job)));
+  table.on(snapshotJob, ({ id }, call) => formatJob(services, access.requireVisible(call, id)));
   const visibleGuests = (call: Call) =>
     snapshotGuests(
       store,
@@ -101,17 +97,9 @@ export function snapshotJobHandlers(table: HandlerTable, services: DaemonService
 
 function changeHandlers(table: HandlerTable, services: Services): void {
   const { store } = services;
-  const authorized = (id: string, call: Call) => authorizeJob(services, call, requireJob(store, type, id));
-  const changeOf = (id: string, call: Call, digest?: string) => ({
-    type,
-    id,
-    author: call.user,
-    check(job: Section, before?: Section) {
-      if (before) authorizeJob(services, call, before);
-      if (before && digest !== undefined && digest !== jobDigest(before)) throw digestMismatch();
-      retentionOf(authorizeJob(services, call, job));
-    },
-  });
+  const access = accessOf(services);
+  const authorized = (id: string, call: Call) => access.requireAuthorized(call, id);
+  const changeOf = (id: string, call: Call, digest?: string) => access.change(call, id, digest, retentionOf);
   table.on(snapshotJobCreate, async ({ id, ...options }, call) => {
     const settings = { ...options, uid: randomId() };
     await createGuestJob(services, changeOf(id, call), settings);
@@ -143,31 +131,6 @@ function changeHandlers(table: HandlerTable, services: Services): void {
     },
   });
 }
-
-/** The message names no guest, because the caller may not be allowed to know of it. */
-const forbidden = (privilege: string): RyokanError =>
-  new RyokanError(
-    'forbidden',
-    msg`[snapshot.jobForbidden] Permission check failed (every guest that the job can select, ${privilege})`,
-  );
-
-/** A job runs as root, so the caller needs the privilege for its present guests and for those it may select later. */
-function authorizeJob({ store }: Services, call: Call, job: Section): Section {
-  const selection = selectionIn(job);
-  const { pool, vmid } = selection;
-  const vmids = [...vmidsIn(vmid), ...guestsOfJob(store, job).map((guest) => guest.vmid)];
-  const paths = vmids.map((id) => `/vms/${id}`);
-  if (pool !== undefined) paths.push(`/pool/${pool}`);
-  // No guest has VMID 0, so only a permission that propagates to future guests covers this path.
-  else if (!vmid && !isEmptySelection(selection)) paths.push('/vms/0');
-  if (!paths.every((path) => call.can(path, ['VM.Snapshot']))) throw forbidden('VM.Snapshot');
-  return job;
-}
-
-const maySee = (call: Call, job: Section): boolean =>
-  ['vmid', 'exclude']
-    .flatMap((key) => [...vmidsIn(sectionValue(job, key))])
-    .every((vmid) => call.can(`/vms/${vmid}`, ['VM.Audit']));
 
 const textOptions = ['schedule', 'retention', 'vmid', 'pool', 'tags', 'exclude', 'node', 'comment'];
 

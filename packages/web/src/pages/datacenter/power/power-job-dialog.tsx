@@ -12,16 +12,11 @@ import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { isSelectionComplete, selectionOf, selectionParams } from '../backup/guest-selection.ts';
 import { GuestSelectionFields } from '../backup/guest-selection-fields.tsx';
+import { isJobId, unusedJobId } from '../backup/job-id.ts';
 
 export type PowerJob = ResultOf<typeof powerJobs>[number];
 
 const schedules = ['mon..fri 8:00', 'mon..fri 19:00', 'fri 20:00', '22:00'];
-
-/** All jobs share one set of IDs, and a teacher sees only her own. The name of her class keeps them apart. */
-function unusedId(stem: string, used: readonly string[], number = 1): string {
-  const id = `${stem.replace(/[^\w-]/g, '-').slice(0, 60)}-${number}`;
-  return used.includes(id) ? unusedId(stem, used, number + 1) : id;
-}
 
 /** Creates or edits a power job. Without `Sys.Modify`, only the user's classes can be selected. */
 export function PowerJobDialog(props: {
@@ -49,8 +44,9 @@ export function PowerJobDialog(props: {
   const pool = fields.pool ?? (isAdministrator ? '' : (pools[0] ?? ''));
   const action = form.text('action').value === 'start' ? 'start' : 'shutdown';
   const schedule = form.text('schedule').value.trim();
-  const id = fields.id ?? unusedId(pool ? `${action}-${pool}` : action, usedIds);
-  const isValidId = /^[a-z][\w-]{1,63}$/i.test(id);
+  // All jobs share one set of IDs, and a teacher sees only her own. The name of her class keeps them apart.
+  const id = fields.id ?? unusedJobId(pool ? `${action}-${pool}` : action, usedIds);
+  const isValidId = isJobId(id);
   const selection = pool ? { class: pool } : selectionParams(fields.guests);
   const values = { id, action, schedule, ...selection } as const;
   const exclusions = pool ? {} : { exclude: selectionParams(fields.guests).exclude ?? '' };

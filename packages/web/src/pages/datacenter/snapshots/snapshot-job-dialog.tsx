@@ -14,6 +14,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useSnapshotLimits } from '../../guest/snapshots/snapshot-limits.ts';
 import { isSelectionComplete, selectionOf, selectionParams } from '../backup/guest-selection.ts';
 import { GuestSelectionFields } from '../backup/guest-selection-fields.tsx';
+import { isJobId, unusedJobId } from '../backup/job-id.ts';
 import { keepAll, RetentionFields, retentionOf } from '../backup/retention-fields.tsx';
 
 export type SnapshotJob = ResultOf<typeof snapshotJobs>[number];
@@ -28,11 +29,6 @@ function countsIn(retention: string): Readonly<Record<string, string>> {
     : Object.fromEntries(counts.map((rule) => rule.split('=')));
 }
 
-function unusedId(used: readonly string[], number = 1): string {
-  const id = `snapshots-${number}`;
-  return used.includes(id) ? unusedId(used, number + 1) : id;
-}
-
 /** Creates or edits a snapshot job, and says beforehand how snapshots restrict the selected guests. */
 export function SnapshotJobDialog(props: {
   job: SnapshotJob | undefined;
@@ -42,7 +38,7 @@ export function SnapshotJobDialog(props: {
   const t = useT();
   const { job, usedIds, onClose } = props;
   const [{ id, guests, keep }, bind] = useFields({
-    id: job?.id ?? unusedId(usedIds),
+    id: job?.id ?? unusedJobId('snapshots', usedIds),
     guests: selectionOf(job),
     keep: countsIn(job?.retention ?? 'keep-last=4,keep-daily=3'),
   });
@@ -59,7 +55,7 @@ export function SnapshotJobDialog(props: {
   const retention = retentionOf(keep);
   const params = selectionParams(guests);
   const limits = useSnapshotLimits(params, isSelectionComplete(guests));
-  const isValidId = /^[a-z][\w-]{1,63}$/i.test(id);
+  const isValidId = isJobId(id);
   const values = { id, schedule, retention, ...params };
   return (
     <FormDialog
