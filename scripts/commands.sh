@@ -296,16 +296,16 @@ Guests (NAME is the name or VMID of a VM or container, on any node):
   ssh|exec|cp NAME ...      Logs in, runs a command, or copies files
   console|logs NAME         Opens the text console, or shows the log of an app
   snapshot|backup NAME      Takes a snapshot, or a backup
+  updates|update NAME       Shows pending updates, or installs them
   remove|restore NAME       Deletes a guest, or restores it from its backup
 
 This node:
-  up [--demo]               Starts the node; --demo adds a small VM
-  down|status               Stops the node, or shows whether it is running
+  up|down|status            Starts, stops or shows it; 'up --demo' adds a VM
   login-link                Prints a link that logs you in to the Web UI
   doctor                    Lists the problems of all nodes
 
 More: class, cluster, image, import, lab, log, port-forward, power-job,
-      registry, sdn, selftest, site, snapshot-job, standby, top
+      registry, sdn, selftest, site, snapshot-job, standby, top, update-job
 As in Proxmox VE: qm, pct, vzdump, pvesm, pveum, pvecm, pvesh and others
 
 'help COMMAND' shows the options of a command, and 'help all' lists them all.

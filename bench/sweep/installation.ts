@@ -226,6 +226,7 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     all: 1,
     schedule: '2099-01-01',
   });
+  await root.call('POST', '/cluster/jobs/update', { id: 'weekly', all: 1, schedule: '2099-01-01' });
   await root.call('POST', '/cluster/firewall/groups', { group: 'web' });
   for (const firewall of ['/cluster', vm, `${node.path}/lxc/${firstContainer}`].map(
     (path) => `${path}/firewall`,
@@ -250,6 +251,7 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     ...Object.fromEntries(Object.entries(values).map(([name, value]) => [name, [String(value)]])),
     storage: ['local', 'tar', 'dedup'],
     'snapshot/': ['first', 'daily'],
+    'update/': ['weekly'],
     'power/': ['morning'],
   };
 }

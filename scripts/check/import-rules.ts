@@ -46,6 +46,7 @@ export const serverModules: readonly string[] = [
   'import',
   'power-jobs',
   'classes',
+  'guest-updates',
   'launch',
   'ha',
   'migration',

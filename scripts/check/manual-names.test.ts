@@ -80,7 +80,7 @@ function problemsOf(line: string): string[] {
 
 it.each([
   ['qm strat 100', 'unknown command'],
-  ['sudo ./ryokan update', 'unknown command'],
+  ['sudo ./ryokan patch', 'unknown command'],
   ['ha-manager set vm:100 --failbak 0', 'unknown option --failbak'],
   ['sudo ./ryokan down --all', 'unknown option --all'],
   ['pvesh get /cluster/nothing', 'unknown API path'],

@@ -127,7 +127,10 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     ...server('certificates', 'health', 'procedures'),
   ],
   storage: ['test/integration/storage/', ...server('storage', 'import')],
-  vm: ['test/integration/vm/', ...server('guests', 'console', 'snapshot-jobs', 'power-jobs')],
+  vm: [
+    'test/integration/vm/',
+    ...server('guests', 'console', 'snapshot-jobs', 'power-jobs', 'guest-updates'),
+  ],
 };
 
 /** A change to these paths affects every area, as does a change to a path that is in no area. */

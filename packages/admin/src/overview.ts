@@ -9,12 +9,12 @@ const guestRows: readonly Row[] = [
   ['ssh|exec|cp NAME ...', 'Logs in, runs a command, or copies files'],
   ['console|logs NAME', 'Opens the text console, or shows the log of an app'],
   ['snapshot|backup NAME', 'Takes a snapshot, or a backup'],
+  ['updates|update NAME', 'Shows pending updates, or installs them'],
   ['remove|restore NAME', 'Deletes a guest, or restores it from its backup'],
 ];
 
 const nodeRows: readonly Row[] = [
-  ['up [--demo]', 'Starts the node; --demo adds a small VM'],
-  ['down|status', 'Stops the node, or shows whether it is running'],
+  ['up|down|status', "Starts, stops or shows it; 'up --demo' adds a VM"],
   ['login-link', 'Prints a link that logs you in to the Web UI'],
   ['doctor', 'Lists the problems of all nodes'],
 ];
@@ -35,6 +35,7 @@ const topics = [
   'snapshot-job',
   'standby',
   'top',
+  'update-job',
 ];
 const topicsPerLine = 8;
 const proxmoxCommands = ['qm', 'pct', 'vzdump', 'pvesm', 'pveum', 'pvecm', 'pvesh'];

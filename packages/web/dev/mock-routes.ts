@@ -1,4 +1,5 @@
 /** Dispatches mock server requests by method and path. */
+
 import { accessRoutes } from './mock-access.ts';
 import { agentRoutes } from './mock-agent.ts';
 import { backupRoutes } from './mock-backups.ts';
@@ -20,7 +21,7 @@ import { sdnRoutes } from './mock-sdn.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
 import { storageRoutes } from './mock-storage.ts';
 import { systemRoutes } from './mock-system.ts';
-import { updateRoutes } from './mock-updates.ts';
+import { guestUpdateRoutes, updateRoutes } from './mock-updates.ts';
 
 const routes = [
   ...accessRoutes,
@@ -43,6 +44,7 @@ const routes = [
   ...containerRoutes,
   ...snapshotRoutes,
   ...powerJobRoutes,
+  ...guestUpdateRoutes,
   ...deviceRoutes,
   ...agentRoutes,
 ];

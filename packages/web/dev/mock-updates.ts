@@ -1,4 +1,4 @@
-/** Mock server routes for updates, repositories and cluster updates. */
+/** Mock server routes for repositories, and for the updates of nodes, clusters and guests. */
 import { ok, type Route } from './mock-reply.ts';
 
 const hoursAgo = (hours: number): number => Math.floor(Date.now() / 1000) - hours * 3600;
@@ -116,5 +116,63 @@ export const updateRoutes: readonly Route[] = [
           { ...planned, node: 'pve1', blockers: ['Guest 105 cannot migrate: it uses hostpci0 of this node'] },
         ],
       }),
+  ],
+];
+
+function guestRows() {
+  const system = { node: 'pve1', type: 'qemu', kind: 'system', permitted: 1, checked: hoursAgo(3) };
+  const counts = { updates: 0, security: 0, held: 0, reboot: 0, packages: [] };
+  return [
+    {
+      ...system,
+      ...counts,
+      vmid: 100,
+      name: 'web-1',
+      state: 'pending',
+      updates: 2,
+      security: 1,
+      packages: ['openssl', 'tzdata'],
+    },
+    { ...system, ...counts, vmid: 101, name: 'web-2', state: 'pending', reboot: 1 },
+    {
+      ...system,
+      ...counts,
+      vmid: 102,
+      name: 'db-1',
+      state: 'failed',
+      updated: hoursAgo(2),
+      failure: 'these services ran before the update, but no longer do: postgresql.service',
+      snapshot: 'before-update-20270101030000',
+    },
+    {
+      ...system,
+      vmid: 103,
+      name: 'build',
+      state: 'unknown',
+      reason: 'the guest is not running. Start it first',
+    },
+    { ...system, vmid: 200, type: 'lxc', kind: 'application', name: 'proxy', state: 'current', images: [] },
+  ];
+}
+
+function updateJobs() {
+  const runs = [
+    { id: 'weekly', time: hoursAgo(3), status: 'ok', nodes: [{ node: 'pve1', status: 'ok', guests: 2 }] },
+  ];
+  const options = { all: 0, vmid: '101,100', enabled: 1, reboot: 1, 'check-only': 0, digest: 'abc' };
+  return [{ ...options, id: 'weekly', schedule: 'sun 04:00', 'next-run': hoursAgo(-48), runs }];
+}
+
+export const guestUpdateRoutes: readonly Route[] = [
+  ['GET /cluster/guest-updates', () => ok(guestRows())],
+  ['POST /cluster/guest-updates', (data) => ok(data.startTask('pve1', 'guestupdates', '', 2000))],
+  ['POST /cluster/guest-updates/check', (data) => ok(data.startTask('pve1', 'guestupdatecheck', '', 2000))],
+  ['GET /nodes/[^/]+/guest-updates/\\d+/log', () => ok({ text: 'Setting up openssl ...\n' })],
+  ['POST /nodes/[^/]+/guest-updates/\\d+/accept', () => ok()],
+  ['GET /cluster/jobs/update', () => ok(updateJobs())],
+  ['(?:POST /cluster/jobs/update|(?:PUT|DELETE) /cluster/jobs/update/[^/]+)', () => ok()],
+  [
+    'POST /cluster/jobs/update/([^/]+)/run',
+    (data, match) => ok(data.startTask('pve1', 'updatejob', match[1] ?? '', 2000)),
   ],
 ];

@@ -34,7 +34,7 @@ const restrictedMethods: Readonly<Record<string, RegExp>> = {
   'root@pam alone':
     /^(?:(?:lxc|qemu)\.import-config|(?:lxc|qemu)\.arrival(?:\.sent|\.connections)?|storage\.volume(?:Export|Import|Fetch)|backup\.fetch)$/,
   'administrators of the datacenter or the node':
-    /^(?:(?:lxc|qemu)\.(?:document\.repair|mount|unmount|unlock|monitor|tunnel)|backup\.(?:job\w*|copy)|(?:snapshot|power)Job\.\w+|nodes\.recover-guests|nodes\.port-forwards\.add|cluster\.(?:port-ranges|sdn\.private)\.\w+)$/,
+    /^(?:(?:lxc|qemu)\.(?:document\.repair|mount|unmount|unlock|monitor|tunnel)|backup\.(?:job\w*|copy)|(?:snapshot|power|update)Job\.\w+|nodes\.recover-guests|nodes\.port-forwards\.add|cluster\.(?:port-ranges|sdn\.private)\.\w+)$/,
   'administrators of all groups, storages or mappings':
     /^(?:access\.group|storage|cluster\.mapping\.\w+)\.?(?:Create|Update|Delete|create|update|delete|node\.acceptDisk)$/,
 };

@@ -136,8 +136,11 @@ export const extraHandlerGrants: Readonly<
       ]),
   ),
   ...Object.fromEntries(
-    ['files', 'logs', 'preview', 'restart'].map((name) => [
-      `stacks.${name}`,
+    [
+      ...['files', 'logs', 'preview', 'restart'].map((name) => `stacks.${name}`),
+      ...['check', 'install', 'log', 'accept'].map((name) => `guestUpdate.${name}`),
+    ].map((id) => [
+      id,
       { grants: [{ path: '/vms/100', privs: ['VM.GuestAgent.Unrestricted'] }], reason: 'the sample is a VM' },
     ]),
   ),

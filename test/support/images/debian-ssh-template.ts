@@ -6,7 +6,7 @@ import { debian13Layers } from '../debian13/layers.ts';
 import { cachedAsset, testCacheDir } from './asset-cache.ts';
 import { runInChroot } from './debian-image.ts';
 
-const packages = ['openssh-server', 'isc-dhcp-client'];
+const basePackages = ['openssh-server', 'isc-dhcp-client'];
 const omitted = [
   'var/cache/apt/*',
   'var/lib/apt/lists/*',
@@ -17,10 +17,11 @@ const omitted = [
   'etc/ssh/ssh_host_*',
 ];
 
-export async function debianSshTemplate(): Promise<string> {
+export async function debianSshTemplate(extraPackages: readonly string[] = []): Promise<string> {
+  const packages = [...basePackages, ...extraPackages];
   const [minimal = ''] = await debian13Layers('minimal');
   const folder = await cachedAsset(testCacheDir(), {
-    name: 'debian13-ssh-template',
+    name: ['debian13-ssh-template', ...extraPackages].join('-'),
     inputs: { revision: 1, minimal, packages },
     async build(target) {
       const root = join(target, 'root');

@@ -48,6 +48,8 @@ export * from './guests/launch.ts';
 export * from './guests/snapshot-jobs.ts';
 export * from './guests/power-jobs.ts';
 export * from './guests/stacks.ts';
+export * from './guests/guest-updates.ts';
+export * from './guests/update-jobs.ts';
 export * from './ha/ha.ts';
 export * from './ha/ha-requests.ts';
 export * from './ha/ha-status.ts';

@@ -27,14 +27,19 @@ function delegatesOf(
     const { set } = privilegesOnPath(config, user, on);
     return privileges.some((privilege) => set.has(privilege));
   };
+  const key = `${path} ${privileges}`;
   const users =
-    known.get(path) ?? [...config.users.keys()].filter((user) => holds(user, path) && !holds(user, branch));
-  known.set(path, users);
+    known.get(key) ?? [...config.users.keys()].filter((user) => holds(user, path) && !holds(user, branch));
+  known.set(key, users);
   return users;
 }
 
 export const guestDelegates = (config: UserConfigView, vmid: number): readonly string[] =>
   delegatesOf(config, '/vms', vmid, guestControl);
+
+/** Like `guestDelegates`, plus the users who can change files inside the guest. */
+export const guestOperators = (config: UserConfigView, vmid: number): readonly string[] =>
+  delegatesOf(config, '/vms', vmid, [...guestControl, 'VM.Console']);
 
 /** Returns the users who can put images and container templates on the storage. */
 export const storageDelegates = (config: UserConfigView, storage: string): readonly string[] =>

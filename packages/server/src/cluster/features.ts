@@ -29,6 +29,8 @@ export const activeFlags = {
   trash: '0.5.0',
   /** The node knows the job type `power`. */
   'power-jobs': '0.5.0',
+  /** The node updates guests, and knows the job type `update`. */
+  'guest-updates': '0.5.0',
   /** The node knows the guest option `stack`. */
   stacks: '0.5.0',
   /**

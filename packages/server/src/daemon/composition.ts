@@ -44,6 +44,7 @@ import { datacenterOption } from '../config-store/documents/datacenter-options.t
 import { withDryRunSupport } from '../config-store/dry-run.ts';
 import { withTransactionHooks } from '../config-store/hooks/transaction-hooks.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { forgetUpdates } from '../guest-updates/state.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
 import { admitFile, temporaryCharge } from '../guests/core/quota/charge.ts';
@@ -200,9 +201,13 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     async beforeRollback(vmid) {
       await fenceAttachedIfDue(services, vmid);
       await markRolledBack(store, vmid);
+      await forgetUpdates(store, vmid);
     },
     afterRestoreRolledBack: (vmid) => releaseRestoredBackups(store, vmid),
-    beforeRestore: (vmid, guest, task) => preserveReplicasOfLostDisks(services, vmid, guest, task),
+    async beforeRestore(vmid, guest, task) {
+      await preserveReplicasOfLostDisks(services, vmid, guest, task);
+      await forgetUpdates(store, vmid);
+    },
     async beforeConfigRemoval(vmid, author) {
       await requestReplicaRemoval(store, vmid, author);
       await endExclusions(store, vmid, author);

@@ -18,6 +18,7 @@ import { superviseHolds } from '../ceph/safety/supervisor.ts';
 import { membersPath } from '../cluster/members-document.ts';
 import { detachRestored } from '../cluster/restored-cluster.ts';
 import { backUpDaily, prepareConfigDb } from '../config-store/backups.ts';
+import { updateJobType } from '../guest-updates/jobs.ts';
 import { watchNatBridge } from '../guests/network/nat-watch.ts';
 import { watchPortForwards } from '../guests/network/port-routing.ts';
 import { watchDeviceAccess } from '../guests/qemu/resources/device-watch.ts';
@@ -242,6 +243,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
           powerJobType(services),
           standbyJobType(services),
           rehearsalJobType(services),
+          updateJobType(services),
         ],
         log,
       ),

@@ -11,6 +11,7 @@ export const eventTypes: readonly string[] = [
   'fencing',
   'package-updates',
   'cluster-update',
+  'guest-update',
   'acme',
   'health',
   'health-summary',

@@ -15,7 +15,7 @@ const reversibleOperations: readonly RegExp[] = [
   /^nodes\.port-forwards\./,
   /^(?:backup\.job|replication\.job|jobs\.realmSync|access\.(?:user|token|group|role|acl))(?:Create|Update|Delete)$/,
   /^(?:snapshotJob|standby)\.(?:create|delete)$|^snapshotJob\.update$|^standby\.set$/,
-  /^powerJob\.(?:create|update|delete)$/,
+  /^(?:power|update)Job\.(?:create|update|delete)$/,
   /^pools\.(?:create|update|delete)|^quotas\.set$|^cluster\.port-ranges\./,
 ];
 

@@ -1,4 +1,5 @@
 /** The jobs of `jobs.cfg` and `replication.cfg` as objects. */
+
 import type { Method } from '@ryokan/api/method.ts';
 import { backupJobCreate, backupJobDelete, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { standbyJobCreate, standbyJobDelete, standbyJobUpdate } from '@ryokan/api/methods/backup/standby.ts';
@@ -13,6 +14,7 @@ import {
   snapshotJobDelete,
   snapshotJobUpdate,
 } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
+import { updateJobCreate, updateJobDelete, updateJobUpdate } from '@ryokan/api/methods/guests/update-jobs.ts';
 import {
   replicationCreate,
   replicationDelete,
@@ -33,6 +35,7 @@ const methodsByType = new Map<string | undefined, JobMethods>([
   ['vzdump', [backupJobCreate, backupJobUpdate, backupJobDelete]],
   ['snapshot', [snapshotJobCreate, snapshotJobUpdate, snapshotJobDelete]],
   ['power', [powerJobCreate, powerJobUpdate, powerJobDelete]],
+  ['update', [updateJobCreate, updateJobUpdate, updateJobDelete]],
   ['realm-sync', [realmSyncJobCreate, realmSyncJobUpdate, realmSyncJobDelete]],
   ['standby', [standbyJobCreate, standbyJobUpdate, standbyJobDelete]],
 ]);

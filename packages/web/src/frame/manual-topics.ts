@@ -33,6 +33,8 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'datacenter/classes': 'classes',
   'datacenter/pools': 'users#pools',
   'datacenter/power': 'many-guests#start-and-shut-down-on-a-schedule',
+  'datacenter/guest-updates': 'guest-updates',
+  'datacenter/update-jobs': 'guest-updates#update-on-a-schedule',
   'datacenter/realms': 'realms',
   'datacenter/reclaim': 'reclaim',
   'datacenter/sdn': 'sdn',

@@ -80,6 +80,12 @@ export const lxcUpdateImage = defineMethod({
           'Seconds for which the new program must stay up. Its service check gets as long, or by default 180 s, and at least its start period.',
       }),
     ),
+    expire: Optional(
+      Type.String({
+        pattern: '\\d{1,4}[hdw]',
+        description: 'Remove the snapshot after this time, such as 12h, 7d or 4w. Default: never.',
+      }),
+    ),
     'changed-files': Optional(
       Enum(changedFilesPolicies, {
         default: 'merge',

@@ -15,6 +15,7 @@ import { sshCommand } from './ssh.ts';
 import { topCommand } from './top.ts';
 import { withTrashList, withTrashRemoval, withTrashRestore } from './trash.ts';
 import { undoCommands } from './undo.ts';
+import { updateCommands } from './updates.ts';
 
 export const everydayCommands: readonly LocalCommand[] = [
   withTrashList(listCommand),
@@ -26,6 +27,7 @@ export const everydayCommands: readonly LocalCommand[] = [
   consoleCommand,
   ...applicationCommands,
   applyCommand,
+  ...updateCommands,
   ...protectCommands,
   withTrashRestore(restoreCommand),
   withTrashRemoval(removeCommand),

@@ -92,7 +92,7 @@ export interface BackupGuest {
 }
 
 export const isGuestJob = (job: Section): job is Section & { readonly type: string } =>
-  ['vzdump', 'snapshot', 'power'].includes(job.type ?? '');
+  ['vzdump', 'snapshot', 'power', 'update'].includes(job.type ?? '');
 
 export function selectsOnly(job: Section, vmid: number): boolean {
   const listed = vmidsIn(sectionValue(job, 'vmid'));

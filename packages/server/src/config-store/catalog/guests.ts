@@ -65,6 +65,18 @@ export const guestDocuments = {
     }),
     onDamage: 'refuse',
   }),
+  guestUpdates: defineDocument({
+    path: 'guest-updates/{vmid}.json',
+    ...ofGuest,
+    onRestore: 'drop',
+    file: 'hidden',
+    schema: Type.Object({
+      packages: Type.Optional(Type.Object({ time: Type.Number() })),
+      images: Type.Optional(Type.Object({ time: Type.Number() })),
+      last: Type.Optional(Type.Object({ time: Type.Number(), upid: Type.String(), result: Type.String() })),
+    }),
+    onDamage: 'reset',
+  }),
   remoteMigration: defineDocument({ path: 'remote-migration/{vmid}', ...ofGuest }),
   /** Stays when the guest is removed, because its volumes may stay too. See storage/core/activation/due-fence-records.ts. */
   dueFence: defineDocument({ path: 'due-fences/{vmid}', ...ofGuest, file: 'hidden' }),

@@ -14,6 +14,7 @@ import {
 } from '@ryokan/api/methods/cluster/notifications.ts';
 import { powerJobCreate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { snapshotJobCreate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
+import { updateJobCreate } from '@ryokan/api/methods/guests/update-jobs.ts';
 import { haGroupCreate, haResourceCreate, haRuleCreate } from '@ryokan/api/methods/ha/ha.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
 import { multipathCreate, multipathSettings } from '@ryokan/api/methods/storage/multipath.ts';
@@ -83,6 +84,11 @@ export const sectionSchemas: ReadonlyMap<string, SectionSchema> = new Map<string
           fields: { ...fieldsOf(powerJobCreate), owner: text, uids: text },
           required: ['schedule', 'action', 'owner'],
           id: powerJobCreate.params.properties.id,
+        },
+        update: {
+          fields: fieldsOf(updateJobCreate),
+          required: ['schedule'],
+          id: updateJobCreate.params.properties.id,
         },
         standby: {
           fields: fieldsOf(standbyJobCreate),

@@ -1,11 +1,14 @@
 /** Asks the registry whether it has a newer image for an application. Nothing checks unless a user asks. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatImageReference } from '@ryokan/api/schema/images/image-reference.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
 import { imageSource } from '../../guests/lxc/application/image-settings.ts';
+import { isApplication } from '../../guests/lxc/application/kind.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { authorizeRegistryQuery } from '../../storage/sources/oci/cache.ts';
 import { remoteImageId, requireReference } from '../../storage/sources/oci/pull.ts';
@@ -30,3 +33,6 @@ export async function checkImage(
   const newer: 0 | 1 = latest !== undefined && latest === source.digest ? 0 : 1;
   return { reference: formatImageReference(reference), current: source.digest, latest, newer };
 }
+
+/** For modules that may not import the code of one guest type. */
+export const isApplicationGuest = (properties: ConfigProperties): boolean => isApplication(properties);

@@ -49,6 +49,7 @@ import { notice } from './messages/notice.ts';
 import { notification } from './messages/notification.ts';
 import { oci } from './messages/oci.ts';
 import { parameter } from './messages/parameter.ts';
+import { patch } from './messages/patch.ts';
 import { pci } from './messages/pci.ts';
 import { power } from './messages/power.ts';
 import { pveSource } from './messages/pve-source.ts';
@@ -120,6 +121,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...notification,
   ...oci,
   ...parameter,
+  ...patch,
   ...pci,
   ...power,
   ...pveSource,

@@ -17,6 +17,8 @@ export function datacenterTabs(t: Translate): PageTab[] {
     ]),
     ...tabGroup(t('tab.guests'), [
       { key: 'search', title: t('tab.guests') },
+      { key: 'guest-updates', title: t('tab.guestUpdates') },
+      audits && { key: 'update-jobs', title: t('tab.updateJobs') },
       (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'classes', title: t('tab.classes') },
       (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'power', title: t('tab.powerJobs') },
       hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },

@@ -1,4 +1,5 @@
 /** Handlers for the services and files of stacks. */
+
 import {
   stackApply,
   stackFiles,
@@ -8,6 +9,7 @@ import {
   stackStatus,
 } from '@ryokan/api/methods/guests/stacks.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { forgetImageCheck } from '../../../guest-updates/state.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { deploy, onlyForwards } from '../../../launch/stack/deploy.ts';
 import {
@@ -59,7 +61,8 @@ export function stackHandlers(table: HandlerTable, services: Services): void {
     },
     plan: ({ vmid }) =>
       void skipInDryRun(`pulls images, and stops, changes and starts the services of stack ${vmid}`),
-    run({ vmid, ...request }, task) {
+    async run({ vmid, ...request }, task) {
+      await forgetImageCheck(services.store, vmid);
       const stack = request.resume ? { services, vmid } : requireStack(services, vmid);
       return deploy(stack, registryClient(services, task), request, task);
     },

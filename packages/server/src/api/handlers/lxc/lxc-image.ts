@@ -6,6 +6,8 @@ import { defaultWatchSeconds, lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { forgetImageCheck } from '../../../guest-updates/state.ts';
+import { expiryMark } from '../../../guests/core/snapshots/marks.ts';
 import { imageSource } from '../../../guests/lxc/application/image-settings.ts';
 import { containerPermissions } from '../../../guests/lxc/permissions.ts';
 import { detectShutdown } from '../../../ha/kept-running.ts';
@@ -92,12 +94,14 @@ export function lxcImageHandler(table: HandlerTable, services: Services): void {
         vmid,
         ...image,
         backupStorage: params['backup-storage'],
+        snapshotMark: expiryMark(params.expire),
         waitSeconds,
         checkSeconds: params.wait ?? defaultCheckSeconds,
         keepsData,
         changedFiles: params['changed-files'] ?? 'merge',
         hasShutdownBegun,
       };
+      await forgetImageCheck(services.store, vmid);
       await updateImage(services, request, withSteps(table, services, task));
     },
   });

@@ -18,6 +18,7 @@ import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../../../guests/core/owned-volumes.ts';
 import { recordVolumeSize, reserveConfig } from '../../../guests/core/quota/reserve.ts';
+import type { SnapshotMark } from '../../../guests/core/snapshots/marks.ts';
 import { rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { takeSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
@@ -86,11 +87,12 @@ export async function takeRestorePoint(
   vmid: number,
   storage: string | undefined,
   task: LaunchTask,
+  mark?: SnapshotMark,
 ): Promise<Pick<UpdateRecord, 'snapshot' | 'backup'>> {
   const backup = await plannedBackup(services, vmid, storage, task.user);
   if (!backup) {
     const name = restorePointName(loadLocalGuest(services, 'lxc', vmid).config.snapshots);
-    await takeSnapshot(services, lxcDriver, vmid, { name }, task);
+    await takeSnapshot(services, lxcDriver, vmid, { name, mark }, task);
     return { snapshot: name };
   }
   for (const { key } of writableMounts(propertiesOf(services, vmid)).filter((mount) => !isBackedUp(mount)))

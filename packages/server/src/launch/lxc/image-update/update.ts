@@ -23,6 +23,7 @@ import { handleGuestExit } from '../../../guests/core/on-exit.ts';
 import { endOutage, recordOutage } from '../../../guests/core/outages.ts';
 import { removeDroppedVolumes } from '../../../guests/core/owned-volumes.ts';
 import { holdRunningShare } from '../../../guests/core/quota/restart.ts';
+import type { SnapshotMark } from '../../../guests/core/snapshots/marks.ts';
 import { type LockedGuest, withLockedGuest } from '../../../guests/guest.ts';
 import {
   readRecord,
@@ -68,6 +69,7 @@ export interface UpdateRequest {
   readonly archive: string;
   readonly source: { readonly reference?: string; readonly digest?: string };
   readonly backupStorage: string | undefined;
+  readonly snapshotMark?: SnapshotMark;
   readonly waitSeconds: number;
   readonly checkSeconds: number;
   readonly keepsData: boolean;
@@ -219,7 +221,7 @@ async function switchRoot(
     // The restore point must include the pending changes, or going back would lose them.
     await configForStart(services, vmid, {}, task);
   });
-  const restorePoint = await takeRestorePoint(services, vmid, backupStorage, task);
+  const restorePoint = await takeRestorePoint(services, vmid, backupStorage, task, request.snapshotMark);
   let record: UpdateRecord = await saveRecord(services.paths, { ...staged.record, ...restorePoint });
   const check = imageSource(previous).check && source.reference ? { check: true } : {};
   const origin = formatPropertyString(ociImageFields, { ...source, ...check });

@@ -31,6 +31,7 @@ export const objectWords: Readonly<Record<string, PlainKey>> = {
   metrics: 'tab.metrics',
   update: 'tab.updates',
   apt: 'tab.updates',
+  'guest-updates': 'tab.guestUpdates',
   selftest: 'audit.of.selftest',
   'custom-cpu-models': 'audit.of.customCpuModels',
   sites: 'tab.sites',

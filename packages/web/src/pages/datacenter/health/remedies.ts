@@ -79,6 +79,7 @@ export function remedyPage(
   if (check === 'backups' && /^backups-(no-job|untracked|same-disk)/.test(found.id))
     return ['remedy.backupJobs', '/datacenter/backups'];
   if (found.id.startsWith('snapshot-job-')) return pages.snapshots;
+  if (found.id.startsWith('update-job-')) return ['tab.updateJobs', '/datacenter/update-jobs'];
   if (found.id.startsWith('power-job-')) return ['tab.powerJobs', '/datacenter/power'];
   if (found.id.startsWith('vzdump-job-')) return ['remedy.backupJobs', '/datacenter/backups'];
   if (check === 'updates' && (findings.length > 1 || nodes.length > 1)) return updates;

@@ -164,12 +164,18 @@ function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
 }
 
 /** Confirms a rollback. Explains which state the guest will be in afterward. */
-function RollbackDialog({ guest, state, snapshot, onClose }: SnapshotProps) {
+export function RollbackDialog(
+  props: Pick<Props, 'guest' | 'state' | 'onClose'> & {
+    snapshot: Omit<Snapshot, 'description'>;
+    startsByDefault?: boolean;
+  },
+) {
+  const { guest, state, snapshot, startsByDefault = false, onClose } = props;
   const t = useT();
   const format = useFormat();
   const { node, vmid } = guest;
   const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
-  const [{ start }, bind] = useFields({ start: isRunning });
+  const [{ start }, bind] = useFields({ start: isRunning || startsByDefault });
   const when = snapshot.snaptime ? format.dateTime(snapshot.snaptime) : snapshot.name;
   return (
     <ConfirmDialog

@@ -1,0 +1,181 @@
+/** Updates the packages of a VM or container on this node. It never rolls back, because that would discard new data. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { holdRunningShare } from '../guests/core/quota/restart.ts';
+import { loadGuest, withLockedGuest } from '../guests/guest.ts';
+import { detectShutdown } from '../ha/kept-running.ts';
+import { untilShutdown } from '../launch/update/until-shutdown.ts';
+import { tryReserved } from '../snapshot-jobs/reservation.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { waitUntil } from '../util/wait-until.ts';
+import { attemptCheck, listPackages } from './check.ts';
+import type { PendingPackages } from './packages/report.ts';
+import { type GuestWork, runStep } from './packages/step.ts';
+import { interrupted, type LastUpdate, nowSeconds, readState, saveState, unresolvedUpdate } from './state.ts';
+import { assertWorking, observeBefore, waitForBoot } from './verdict.ts';
+import { planWayBack, takeWayBack } from './way-back.ts';
+
+export interface SystemUpdateRequest {
+  readonly vmid: number;
+  readonly mayReboot: boolean;
+  readonly maySnapshot: boolean;
+  readonly waitSeconds?: number | undefined;
+  readonly silenceSeconds?: number | undefined;
+}
+
+const maxBusyMs = 12 * 3_600_000;
+const shutdownSeconds = 600;
+/** Lists that are younger are used as they are, so that all guests of a run get the same versions. */
+const maxListAgeSeconds = 24 * 3600;
+
+/** Backups, snapshots and migrations wait until the update has ended, and the update waits for them. */
+export function updateSystem(
+  services: GuestServices,
+  request: SystemUpdateRequest,
+  wholeTask: TaskContext,
+): Promise<void> {
+  const { vmid } = request;
+  const guest = { type: loadGuest(services, vmid).driver.type, vmid };
+  const hasShutdownBegun = detectShutdown(services.paths);
+  return untilShutdown({ vmid, hasShutdownBegun }, wholeTask, async (task) => {
+    const attempt = () =>
+      tryReserved(services, guest, task, () => new SystemUpdate(services, request, task).run());
+    if (await attempt()) return;
+    const note = msg`[snapshot.waits] guest ${vmid}: waiting for another task to end`;
+    task.log(note);
+    task.progress(0, note);
+    if (!(await waitUntil(attempt, { intervalMs: 1000, timeoutMs: maxBusyMs, signal: task.signal })))
+      throw new RyokanError('locked', msg`[snapshot.stillBusy] it is still locked or busy with another task`);
+  });
+}
+
+class SystemUpdate {
+  private readonly vmid: number;
+  private readonly work: GuestWork;
+  /** When the guest's package lists were refreshed, in seconds since the epoch. */
+  private listTime = 0;
+
+  constructor(
+    private readonly services: GuestServices,
+    private readonly request: SystemUpdateRequest,
+    private readonly task: TaskContext,
+  ) {
+    this.vmid = request.vmid;
+    this.work = { services, vmid: request.vmid, task, silenceSeconds: request.silenceSeconds };
+  }
+
+  async run(): Promise<void> {
+    const { services, request, task, vmid, work } = this;
+    const state = readState(services.store, vmid);
+    const earlier = unresolvedUpdate(state);
+    if (state.packages?.found) this.listTime = state.packages.time;
+    const pending = await this.list();
+    const hasWork = pending.count > 0 || (pending.needsReboot && request.mayReboot);
+    if (!hasWork && !earlier) return task.log(msg`[patch.upToDate] the packages are up to date`);
+    if (earlier && !hasWork) {
+      task.log(msg`[patch.judgesAgain] the last update has not ended well, so the guest is checked again`);
+      return this.conclude(earlier, () => assertWorking(work, earlier.services, request.waitSeconds));
+    }
+    await planWayBack(services, vmid, request.maySnapshot);
+    if (pending.count > 0) await runStep(work, 'download');
+    const before = await observeBefore(work, earlier?.services);
+    const name = await planWayBack(services, vmid, request.maySnapshot);
+    await takeWayBack(services, vmid, name, task);
+    const snapshot = this.existing(earlier?.snapshot) ?? name;
+    await this.conclude({ snapshot, services: before }, async () => {
+      await this.install(pending);
+      await assertWorking(work, before, request.waitSeconds);
+    });
+    task.log(
+      msg`[stack.previousState] the previous state is kept for 7 days in the snapshot '${name}'. To go back, run 'ryokan rollback ${vmid} ${name}'`,
+    );
+  }
+
+  /** Stores the result, and throws if there is none. */
+  private async list(): Promise<PendingPackages> {
+    const { services, vmid, work, task } = this;
+    const age = nowSeconds() - this.listTime;
+    const isRecent = age >= 0 && age < maxListAgeSeconds;
+    const checked = await attemptCheck(task, () => listPackages(work, isRecent ? 'list' : 'check'));
+    if (!isRecent) this.listTime = checked.time;
+    await saveState(services.store, vmid, {
+      packages: { ...checked, time: this.listTime, listed: checked.time },
+    });
+    if (!checked.found) throw new RyokanError('failed', textIn(checked, 'problem') ?? '');
+    return checked.found;
+  }
+
+  private async install(before: PendingPackages): Promise<void> {
+    const { services, vmid, work, task, request } = this;
+    await saveState(services.store, vmid, { packages: undefined });
+    if (before.count > 0) await runStep(work, 'upgrade');
+    let after = await this.list();
+    if (after.needsReboot && request.mayReboot) {
+      await this.reboot();
+      after = await this.list();
+    } else if (after.needsReboot) task.log(msg`[patch.needsReboot] the guest needs a reboot`);
+    if (after.count > 0) task.warn(msg`[patch.stillPending] updates that are still pending: ${after.count}`);
+  }
+
+  private async reboot(): Promise<void> {
+    const { services, vmid, task } = this;
+    const note = msg`[patch.rebooting] rebooting the guest`;
+    task.log(note);
+    task.progress(0, note);
+    holdRunningShare(services, vmid, { wasRunning: true });
+    // The guest's exit is handled between the two locks, as in any reboot.
+    await withLockedGuest(services, vmid, task, (guest) => guest.shutdown({ timeout: shutdownSeconds }));
+    // A canceled update must not leave the guest stopped.
+    await withLockedGuest(
+      services,
+      vmid,
+      { ...task, signal: new AbortController().signal },
+      async (guest) => {
+        if (!guest.isRunning()) await guest.start();
+      },
+    );
+    task.keep();
+    await waitForBoot(this.work);
+  }
+
+  private existing(snapshot: string | undefined): string | undefined {
+    const { snapshots } = loadGuest(this.services, this.vmid).config;
+    return snapshot !== undefined && snapshot in snapshots ? snapshot : undefined;
+  }
+
+  /** Records the start and the result of `change`. The error of a failure names the way back. */
+  private async conclude(
+    { snapshot, services: before }: Pick<LastUpdate, 'snapshot' | 'services'>,
+    change: () => Promise<void>,
+  ): Promise<void> {
+    const { services, vmid, task } = this;
+    const record = (result: LastUpdate['result'], problem?: AnyText) =>
+      saveState(services.store, vmid, {
+        last: {
+          time: nowSeconds(),
+          upid: task.upid,
+          result,
+          snapshot,
+          services: result === 'ok' ? undefined : before,
+          ...withTexts({ problem }),
+        },
+      });
+    await record('running');
+    try {
+      await change();
+    } catch (cause) {
+      const reason = task.signal.aborted ? interrupted : textOf(cause);
+      await record('failed', reason);
+      const wayBack = this.existing(snapshot);
+      throw new RyokanError(
+        'failed',
+        wayBack === undefined
+          ? msg`[patch.repairOrAccept] ${reason}. Repair the guest, or keep it as it is with 'ryokan updates ${vmid} --accept'`
+          : msg`[patch.offerRollback] ${reason}. To go back, which discards all changes since the update began, run 'ryokan rollback ${vmid} ${wayBack}'`,
+        { cause },
+      );
+    }
+    await record('ok');
+  }
+}

@@ -1,0 +1,146 @@
+/** Updates Debian containers while the package manager, the guest, the repository or the node misbehaves. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { notesService, type PatchSite, startPatchSite } from '../../support/containers/patch-site.ts';
+import { tokenSession } from '../../support/node/api-session.ts';
+
+const timeout = 600_000;
+let site: PatchSite;
+let version = 1;
+
+const publish = (options: Parameters<typeof notesService>[1] = {}) =>
+  site.publish(++version, notesService(version, options));
+const json = async (line: string) => JSON.parse(await site.ryokan(`${line} -o json`));
+const snapshotCount = async (vmid: number) =>
+  (await json(`pvesh get /nodes/patch/lxc/${vmid}/snapshot`)).length - 1;
+const failure = async (line: string) => {
+  const { code, stderr } = await site.attempt(line);
+  expect(code, stderr).not.toBe(0);
+  return stderr;
+};
+/** Keeps the upgrade waiting until /run/go exists. */
+const gate = 'touch /run/waiting; until [ -e /run/go ]; do sleep 0.2; done; rm /run/waiting /run/go';
+const atGate = () =>
+  expect.poll(() => site.succeeds('one', '[ -e /run/waiting ]'), { timeout, interval: 500 }).toBe(true);
+
+beforeAll(async () => {
+  site = await startPatchSite('patch');
+  for (const guest of ['one', 'two']) await site.launch(guest);
+  for (const guest of ['one', 'two']) await site.install(guest);
+}, 1_800_000);
+
+afterAll(() => site?.stop(), timeout);
+
+describe('the update of guests', { timeout }, () => {
+  test('takes no snapshot of a guest that is up to date', async () => {
+    expect((await site.attempt('update one')).stderr).toContain('(one): nothing to install');
+    expect(await snapshotCount(100)).toBe(0);
+  });
+
+  test('reads a source that does not respond as unknown, and changes no listed guest', async () => {
+    await publish();
+    await site.shell(
+      'two',
+      "echo 'deb [trusted=yes] http://127.0.0.1:9 ./' >/etc/apt/sources.list.d/gone.list; echo 'Acquire::Retries 0;' >/etc/apt/apt.conf.d/quick",
+    );
+    expect(await failure('update one two')).toMatch(/\(two\): the package manager has failed .* refreshing/);
+    expect(await site.rowOf('two')).toEqual(expect.not.objectContaining({ updates: expect.anything() }));
+    expect(await site.ryokan('updates two --log')).toContain('127.0.0.1:9');
+    expect(await site.served('one')).toBe(1);
+  });
+
+  test('lets a job for all guests skip that guest, and sends one report', async () => {
+    await site.ryokan('update-job add weekly --all 1 --schedule 2099-01-01');
+    expect((await site.attempt('update-job run weekly')).stdout).toMatch(
+      /\(one\): updated.*\(two\): skipped/s,
+    );
+    await expect.poll(() => json('update-job show weekly')).toMatchObject({ status: 'warning' });
+    const reports = async () =>
+      (await site.ryokan('notification history')).match(/Guest update complete: 1 updated, 1 skipped/g);
+    await expect.poll(reports, { timeout: 60_000, interval: 1000 }).toHaveLength(1);
+    await site.shell('two', 'rm /etc/apt/sources.list.d/gone.list');
+  });
+
+  test('survives a restart of the daemon, and makes a backup wait', async () => {
+    await publish({ before: gate });
+    const update = site.attempt('update one');
+    await atGate();
+    expect(await site.rowOf('one')).toMatchObject({ state: 'updating' });
+    await site.node.down();
+    await site.node.up();
+    const backup = await site.ryokan('backup one --detach');
+    await expect.poll(() => site.ryokan('pvenode task log', backup.trim())).toContain('waiting');
+    await site.shell('one', 'touch /run/go');
+    expect((await update).code).toBe(0);
+    expect(await site.served('one')).toBe(version);
+    await site.ryokan('pvenode task follow', backup.trim());
+  });
+
+  test('ends as failed if the package manager hangs, and completes the update later', async () => {
+    await publish({ before: `[ -e /root/once ] || { touch /root/once; echo secret-output; ${gate}; }` });
+    const stderr = await failure('update one --timeout 10');
+    expect(stderr).toMatch(/printed nothing for 10 s.*\| secret-output/s);
+    const { upid = '', snapshot } = (await site.rowOf('one')) ?? {};
+    expect(await site.ryokan('pvenode task log', upid)).not.toContain('secret-output');
+    await site.ryokan('stop one --force');
+    await site.ryokan('start one');
+    await site.ryokan('update one');
+    expect(await site.served('one')).toBe(version);
+    expect(await site.rowOf('one')).toMatchObject({ state: 'current' });
+    expect(await site.ryokan('pct listsnapshot 100')).toContain(snapshot);
+  });
+
+  test('ends as failed if the guest restarts during the upgrade', async () => {
+    await publish({ before: `[ -e /root/twice ] || { touch /root/twice; ${gate}; }` });
+    const update = failure('update one');
+    await atGate();
+    await site.attempt('exec one -- systemctl reboot --force');
+    expect(await update).toMatch(/has stopped or restarted.*ryokan rollback 100/);
+    await expect
+      .poll(() => site.succeeds('one', 'systemctl is-active notes'), { timeout, interval: 500 })
+      .toBe(true);
+  });
+
+  test('keeps a broken guest from passing a later run, until its state is accepted', async () => {
+    await site.ryokan('pct set 100 --check tcp:8000');
+    await publish({ isBroken: true });
+    expect(await failure('update one two --wait 2')).toContain('(one): the service is unhealthy');
+    expect(await failure('update two one --wait 2')).toContain('(one): the service is unhealthy');
+    expect(await site.served('two')).toBe(1);
+    await site.ryokan('updates one --accept');
+    expect(await site.rowOf('one')).toMatchObject({ state: 'current' });
+  });
+
+  test('reports a replaced program that still runs, and reboots only if allowed', async () => {
+    await publish({
+      before: 'cp /usr/lib/systemd/systemd-journald /tmp/new; mv /tmp/new /usr/lib/systemd/systemd-journald',
+    });
+    await site.ryokan('update two');
+    expect(await site.rowOf('two')).toMatchObject({ state: 'pending', updates: 0, reboot: 1 });
+    expect((await site.attempt('update two --reboot')).stderr).toContain('(two): updated');
+    expect(await site.rowOf('two')).toMatchObject({ state: 'current', reboot: 0 });
+    expect(await site.served('two')).toBe(version);
+  });
+
+  test('needs the permission to run commands, and limits the snapshots of such a user', async () => {
+    await site.ryokan('pveum user add ann@pve');
+    await site.ryokan('pveum acl modify /vms/101 --users ann@pve --roles PVEVMUser');
+    const { 'full-tokenid': id, value } = await json('pveum user token add ann@pve ci --privsep 0');
+    const ann = tokenSession(site.node.url, `${id}=${value}`);
+    await expect(ann.call('POST', '/cluster/guest-updates', { vms: ['101'] })).rejects.toThrow(
+      'VM.Config.Options',
+    );
+    expect(await ann.call('GET', '/cluster/guest-updates')).toMatchObject([{ vmid: 101, permitted: 0 }]);
+    await site.ryokan('pveum role add Options --privs VM.Config.Options');
+    await site.ryokan('pveum acl modify /vms/101 --users ann@pve --roles Options');
+    const update = async () => {
+      await publish();
+      return site.attempt(
+        'pvenode task follow',
+        await ann.call('POST', '/cluster/guest-updates', { vms: ['101'] }),
+      );
+    };
+    expect((await update()).code).toBe(0);
+    expect((await update()).stderr).toMatch(/no way back: the guest has 3 expiring snapshots/);
+    expect(await site.served('two')).toBe(version - 1);
+  });
+});
