@@ -1,23 +1,6 @@
 /** The steps of test/lab/disk-replacement.test.ts that run inside its machines, on their empty disk images. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { configureGrub, installBootLoaders } from '../../../packages/installer/src/install/boot.ts';
-import { configureSystem } from '../../../packages/installer/src/install/configure.ts';
-import { markInstalled, partitionDisks } from '../../../packages/installer/src/install/disks.ts';
-import {
-  createFileSystems,
-  mountFileSystems,
-  mountKernelFileSystems,
-} from '../../../packages/installer/src/install/file-systems.ts';
-import type { Machine } from '../../../packages/installer/src/install/machine.ts';
-import { makePlan } from '../../../packages/installer/src/plan/make-plan.ts';
-import type { Plan } from '../../../packages/installer/src/plan/plan.ts';
-import {
-  accepted,
-  sampleAnswer,
-  sampleDisk,
-  sampleInventory,
-} from '../../../packages/installer/src/testing/machines.fixture.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { bootLoadersCheck } from '../../../packages/server/src/storage/hardware/disks/replace/health.ts';
 import {
@@ -27,9 +10,8 @@ import {
 import { planReplacement } from '../../../packages/server/src/storage/hardware/disks/replace/plan.ts';
 import { replaceDisk } from '../../../packages/server/src/storage/hardware/disks/replace/replace.ts';
 import { waitUntil } from '../../../packages/server/src/util/wait-until.ts';
+import { installSmallSystem, shell } from './small-system.ts';
 
-const MiB = 1024 ** 2;
-const shell = async (script: string) => (await run('sh', ['-ec', script])).stdout.trim();
 const states = async () => (await listMembers()).map(({ disk = '-', state }) => `${disk} ${state}`).sort();
 const memberOn = async (disk?: string) =>
   (await listMembers()).find((row) => row.disk === disk)?.member ?? '';
@@ -49,83 +31,17 @@ function replace(member: string, disk: string, stopsAt?: string): Promise<void> 
   return replaceDisk({ member, disk }, task, (work) => work());
 }
 
-/** Returns the installer's plan with smaller volumes, because md copies all of a partition. */
-function smallPlan(kind: 'md' | 'btrfs'): Plan {
-  const names = ['xvdb', 'xvdc'];
-  const setup =
-    kind === 'md'
-      ? ({ md: { raid: 'raid1' } } as const)
-      : ({ filesystem: 'btrfs', btrfs: { raid: 'raid1' } } as const);
-  const inventory = sampleInventory({ bootMode: 'bios', disks: names.map((name) => sampleDisk(name, 8)) });
-  const plan = accepted(makePlan(sampleAnswer({ 'disk-list': names, ...setup }), inventory));
-  const sizeBytes = (kind === 'md' ? 160 : 3000) * MiB;
-  return {
-    ...plan,
-    boot: {
-      ...plan.boot,
-      kernelArguments: [
-        ...plan.boot.kernelArguments,
-        'console=ttyS0',
-        'mitigations=off',
-        'norandmaps',
-        'panic=1',
-        'init=/report',
-      ],
-    },
-    disks: plan.disks.map((disk) => ({
-      ...disk,
-      partitions: disk.partitions.map((part) => (part.purpose === 'system' ? { ...part, sizeBytes } : part)),
-    })),
-    volumeGroup: plan.volumeGroup && {
-      ...plan.volumeGroup,
-      volumes: plan.volumeGroup.volumes.map((volume) => ({
-        ...volume,
-        sizeBytes: (volume.name === 'root' ? 140 : 8) * MiB,
-      })),
-    },
-  };
-}
-
-/** Copying /usr would take minutes. The mirror gets only the programs of the report, and the rest is mounted. */
-const copySystem = `cd /target
-mkdir -p host root tmp usr/bin usr/lib usr/lib64 usr/sbin var/lib/dpkg/updates
-cp -a --parents /bin /sbin /lib /lib64 /boot /etc /var/cache/debconf .
-cp --parents /var/lib/dpkg/status /var/lib/dpkg/info/format /var/lib/dpkg/info/grub-pc.* .
-rm -r etc/grub.d/[2-4]*
-programs='/bin/sh /bin/busybox /bin/findmnt'
-cp --parents $programs $(ldd $programs | grep -o '/lib[^ ]*' | sort -u) .
-mount --bind /usr usr`;
-
 const report = `#!/bin/sh
 echo "booted: $(busybox cat /written), ESP $(findmnt --fstab --evaluate --noheadings --output SOURCE /boot/efi)"
 busybox sleep 1
 busybox poweroff -f
 `;
 
-it.each(['md', 'btrfs'] as const)('installs on %s', async (kind) => {
-  const plan = smallPlan(kind);
-  const machine: Machine = {
-    run,
-    probe: async () => sampleInventory(),
-    target: '/target',
-    medium: '',
-    image: '',
-    pool: '/srv',
-  };
-  await partitionDisks(machine, plan.disks);
-  const fileSystems = await createFileSystems(machine, plan);
-  await mountFileSystems(machine, fileSystems.slice(0, 1));
-  await shell(copySystem);
-  await mountFileSystems(machine, fileSystems.slice(1));
-  await mountKernelFileSystems(machine);
-  await configureSystem(machine, plan, { rootPassword: { hashed: '*' } }, fileSystems);
-  await configureGrub(machine, plan);
-  await installBootLoaders(machine, plan, fileSystems);
-  writeFileSync('/target/report', report, { mode: 0o755 });
-  await run('umount', ['--recursive', '/target']);
-  await markInstalled(machine, plan.disks);
-  if (plan.mirror) await run('mdadm', ['--wait', plan.mirror.path], { okCodes: [0, 1] });
-});
+it.each(['md', 'btrfs'] as const)('installs on %s', (kind) =>
+  installSmallSystem(kind, ['panic=1', 'init=/report'], async () => {
+    writeFileSync('/target/report', report, { mode: 0o755 });
+  }),
+);
 
 const [survivor, second, third, small] = ['/dev/xvdb', '/dev/xvdc', '/dev/xvdd', '/dev/xvde'];
 

@@ -1,4 +1,4 @@
-/** Builds the system that the tests of the disk replacement install on mirrors. */
+/** Builds the system that the tests of the disk replacement and of the kernel trial install. */
 import { run } from '../../../../packages/server/src/host/process/exec.ts';
 import { inProject } from '../../../../scripts/checkout.ts';
 import { debian13Layers } from '../../debian13/layers.ts';
