@@ -9,6 +9,7 @@ import { installedVersion } from '@ryokan/server/host/version.ts';
 import { completionScript } from '../../packages/cli/src/completion-scripts.ts';
 import { readAlternatives, unusedServices } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
+import { addKernelTrial } from './kernel-trial.ts';
 import { manualPages } from './manual-pages.ts';
 import { addNodeJs, nodeJsLicense, packagedNode } from './nodejs.ts';
 import { keyringPath } from './repository.ts';
@@ -66,6 +67,7 @@ function writePrograms(files: string): void {
   const folder = join(files, packageFolder);
   copyProgramFiles(programFiles(inProject('dist')), folder);
   addNodeJs(files);
+  addKernelTrial(files);
   replaceIn(join(folder, 'ryokan'), '\nnode=node\n', `\nnode=${packagedNode}\n`);
   for (const name of ['cli.cjs', 'cli-yaml.cjs'])
     replaceIn(join(folder, name), '#!/usr/bin/env -S node --\n', `#!${packagedNode} --\n`);

@@ -49,6 +49,8 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     ],
   ],
   [labs('cluster-update'), server('procedures/updates/')],
+  [labs('disk-replacement kernel-trial'), ['test/lab/inside/small-system.ts']],
+  [labs('kernel-trial'), ['packaging/kernel-trial/', ...inside('kernel-trial'), ...support('lab/mirror/')]],
   [
     labs('disk-replacement'),
     [...server('storage/hardware/disks/'), ...inside('disk-replacement'), ...support('lab/mirror/')],

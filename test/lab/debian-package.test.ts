@@ -103,6 +103,47 @@ test('takes over the service of a checkout of the previous release with a runnin
   });
 }, 1_800_000);
 
+const rebootDryRun = `require('http').request({
+  socketPath: '/var/lib/ryokan/run/daemon.sock',
+  method: 'POST',
+  path: '/api2/json/nodes/debian13/status',
+  headers: { 'content-type': 'application/x-www-form-urlencoded' },
+}, (response) => response.pipe(process.stdout)).end('command=reboot&dry-run=1')`;
+
+/** This system has no boot loader, so the test writes what GRUB would. test/lab/kernel-trial.test.ts has the real one. */
+test('reports a failed kernel, passes on the decisions about it, and holds the guests during a trial', async () => {
+  await withDebian13({ root: 'node', systemd: true, mounts: { '/packages': packages } }, async (system) => {
+    await system.shell(`
+      ${installPackages}
+      mkdir -p /boot/grub
+      echo '# ryokan-kernel-trial: kernel=9.2 id=9.2-1 fallback=9.1 problem=' >/boot/grub/grub.cfg
+      printf 'failed=9.2-1\\nreason=boot\\n' >/boot/grub/ryokan-kernel.env
+      echo BOOT_IMAGE=/boot/vmlinuz-9.1 >/run/cmdline
+      mount --bind /run/cmdline /proc/cmdline`);
+    expect(await system.shell('systemctl is-active ryokan-kernel-baseline')).toBe('active');
+    const findings = () => system.shell('ryokan doctor', { okCodes: [0, 1, 2] });
+    const reboot = async () => (await system.run(['node', '--eval', rebootDryRun])).stdout;
+    expect(await findings()).toContain('Kernel 9.2 has failed its trial');
+    await system.shell('pvenode updates retry-kernel');
+    expect(await findings()).not.toContain('has failed its trial');
+    expect(await reboot()).toContain('starts kernel 9.2 on trial');
+    await system.shell('pvenode updates accept-kernel');
+    expect(await system.shell('pvenode updates status')).toContain('has been accepted');
+    expect(await reboot()).toContain('without a trial');
+
+    await system.shell(`
+      qm create 100 --memory 32 --onboot 1
+      mkdir -p /run/ryokan-kernel-trial
+      touch /run/ryokan-kernel-trial/running
+      rm /var/lib/ryokan/run/boot-id
+      systemctl restart ryokan
+      sleep 15`);
+    expect(await system.shell('qm status 100')).toBe('status: stopped');
+    await system.shell('rm /run/ryokan-kernel-trial/running');
+    await expect.poll(() => system.shell('qm status 100'), { timeout: 60_000 }).toBe('status: running');
+  });
+}, 1_800_000);
+
 /** Logs the time and value of each byte that the guard sends. The first is the timeout, and `V` disarms. */
 const recordingWatchdog = `require('net').createServer((socket) => socket.on('data', (bytes) => {
   for (const byte of bytes) require('fs').appendFileSync('/run/watchdog.log', Date.now() + ' ' + byte + '\\n');

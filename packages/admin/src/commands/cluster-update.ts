@@ -232,6 +232,7 @@ function planLines({ nodes }: Plan, reboot: 'auto' | 'always' | 'never'): string
       ...(row.held?.length ? [`  keeps back ${row.held.join(', ')}`] : []),
       ...(row['lists-outdated'] ? ['  has missing or outdated package lists'] : []),
       ...(row['reboot-required'] && reboot === 'never' ? ['  needs a reboot'] : []),
+      ...(row['kernel-warning'] ? [`  WARNING: ${row['kernel-warning']}`] : []),
     ];
     if (row.skip)
       return [`${row.node}: ${caveats.length > 0 ? 'nothing to install' : 'up to date'}`, ...caveats];

@@ -11,6 +11,7 @@ import { isShuttingDown } from '../ha/kept-running.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { defineStateFile } from '../host/records/state-file.ts';
+import { isKernelOnTrial } from '../procedures/updates/kernel-trial/state.ts';
 import { askForReports } from '../sites/boot-hold.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import type { Daemon } from './assemble.ts';
@@ -68,6 +69,8 @@ async function startMarkedGuests(
   const delay = Number(nodeOption(store, settings.node, 'startall-onboot-delay') ?? 0);
   await sleep(delay * 1000);
   if (guests.size === 0) return [];
+  // A return to the old kernel would shut the guests down again.
+  await waitUntil(() => !isKernelOnTrial(), { intervalMs: holdPollMs, ref: false });
   // The other nodes may still be booting. Without quorum, only guests that cannot run on any other node are
   // started (see guests/core/start-without-quorum.ts).
   if (!(await quorum.waitForQuorum(bootQuorumTimeoutMs))) {

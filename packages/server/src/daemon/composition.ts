@@ -65,6 +65,7 @@ import { reportUnexpected } from '../host/unexpected-errors.ts';
 import { migrationUndos } from '../migration/undos.ts';
 import { networkUndos } from '../network/nat-bridge.ts';
 import type { Services } from '../node/services.ts';
+import { kernelTrialHold } from '../procedures/updates/kernel-trial/state.ts';
 import { markRolledBack } from '../replication/job-state.ts';
 import { requestReplicaRemoval } from '../replication/jobs.ts';
 import { markRemovedVolumes } from '../replication/source/removed-volumes.ts';
@@ -195,7 +196,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
         warnOfDisksInUse(services, guestDrivers[owner.type].config, vmid, isRunning, context);
     },
     followedGuests: (site) => followedGuests(services, site),
-    startHold: (vmid) => startHold(services, vmid),
+    startHold: (vmid) => kernelTrialHold() ?? startHold(services, vmid),
     beforeUnlock: (vmid) => settleGuest(services, vmid, () => isGuestRunning(paths, vmid)),
     beforeAttach: (vmid) => announceFenceMethod(services, vmid),
     async beforeRollback(vmid) {

@@ -32,7 +32,7 @@ import { systemMailCheck } from '../notifications/mail/system-mail.ts';
 import { templatesCheck } from '../notifications/templates/message-templates.ts';
 import { sdnAddressCheck } from '../procedures/sdn/address-service.ts';
 import { sdnChecks } from '../procedures/sdn/service.ts';
-import { clusterUpdateCheck, updatesCheck } from '../procedures/updates/health.ts';
+import { clusterUpdateCheck, kernelTrialCheck, updatesCheck } from '../procedures/updates/health.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 
@@ -76,6 +76,7 @@ export function healthChecksOf(
     haProtectionCheck(ha),
     metricServersCheck(live.metricSender),
     updatesCheck(services),
+    kernelTrialCheck(services),
     clusterUpdateCheck(services),
     unexpectedErrorsCheck,
     firewallCheck(paths, firewall),

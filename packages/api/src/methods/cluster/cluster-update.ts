@@ -65,6 +65,9 @@ export const clusterUpdatePlan = defineMethod({
         'reboot-expected': Optional(
           Bit('The node will reboot. Otherwise its guests move only if a package asks for a reboot.'),
         ),
+        'kernel-warning': Optional(
+          Type.String({ description: 'The new kernel has failed its trial, or will boot without one.' }),
+        ),
         guests: Guests(),
         blockers: Type.Array(Type.String(), { description: 'Reasons why the update cannot start.' }),
         texts: Texts(),

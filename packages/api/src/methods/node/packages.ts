@@ -1,6 +1,6 @@
 /** API methods that list and update the Debian packages of a node. */
 import { defineMethod } from '../../method.ts';
-import { Bit, Enum, Node, Texts, Type } from '../../schema/types.ts';
+import { Bit, Enum, Node, Null, Texts, Type } from '../../schema/types.ts';
 import { CephOverride } from '../ceph/override.ts';
 
 const Optional = Type.Optional;
@@ -166,6 +166,46 @@ export const nodeAptCleanup = defineMethod({
   cli: { command: 'pvenode updates clean' },
 });
 
+const kernelTrialStates = ['pending', 'running', 'failed', 'accepted', 'unavailable'] as const;
+export type KernelTrialState = (typeof kernelTrialStates)[number];
+
+const kernelTrialFields = {
+  'kernel-trial': Optional(
+    Enum(kernelTrialStates, {
+      description:
+        'State of a new kernel. pending: the next boot tries it once. accepted, unavailable: it boots without a trial.',
+    }),
+  ),
+  'kernel-notice': Optional(Type.String({ description: 'Explains `kernel-trial`.' })),
+};
+
+export const nodeAptRetryKernel = defineMethod({
+  id: 'nodes.apt.retryKernel',
+  verb: 'POST',
+  path: '/nodes/{node}/apt/retry-kernel',
+  extension: true,
+  description: 'Lets the next boot try a failed or accepted kernel on trial. The node is not rebooted.',
+  params: nodeOnly,
+  returns: Null(),
+  permission: modifies,
+  proxyTo: 'node',
+  cli: { command: 'pvenode updates retry-kernel' },
+});
+
+export const nodeAptAcceptKernel = defineMethod({
+  id: 'nodes.apt.acceptKernel',
+  verb: 'POST',
+  path: '/nodes/{node}/apt/accept-kernel',
+  extension: true,
+  description:
+    'Makes the new kernel the default without a successful trial. The node does not return to the old one if it fails.',
+  params: nodeOnly,
+  returns: Null(),
+  permission: modifies,
+  proxyTo: 'node',
+  cli: { command: 'pvenode updates accept-kernel' },
+});
+
 export const nodeAptStatus = defineMethod({
   id: 'nodes.apt.status',
   verb: 'GET',
@@ -184,6 +224,7 @@ export const nodeAptStatus = defineMethod({
     'reboot-required': Bit(),
     'reboot-expected': Optional(Bit('The updates include a kernel or CPU microcode.')),
     'reboot-packages': Names('Packages that require the reboot, as far as they are known.'),
+    ...kernelTrialFields,
     'last-refresh': Optional(
       Type.Integer({ renderer: 'timestamp', description: 'Last successful refresh by Ryokan.' }),
     ),
@@ -210,6 +251,7 @@ export const nodeAptReadiness = defineMethod({
     connected: Optional(Names('Bridges and bonds that have a port with a link.')),
     'power-problem': Optional(Type.String({ description: 'Reason why the node cannot reboot itself.' })),
     'boot-problem': Optional(Type.String({ description: 'What the newest kernel lacks.' })),
+    ...kernelTrialFields,
     'ceph-problem': Optional(Type.String({ description: 'Reason why Ceph cannot spare the node now.' })),
     'ceph-down': Optional(Names('Ceph daemons of the node that are down.')),
     'ceph-recovery': Optional(Type.String({ description: 'What Ceph still has to recover after a reboot.' })),

@@ -30,3 +30,16 @@ test.each(['template', 'migrate'])('asks before %s deletes a state in the trash'
   await expect(question).rejects.toThrow('nothing was changed');
   expect(printed).toEqual(['Will be deleted:\n  state, inside\n']);
 });
+
+test('asks before a reboot starts a new kernel without a trial', async () => {
+  const consequences = [
+    { action: 'overwrite', kind: 'setting', id: 'kernel', name: 'kernel', detail: 'no GRUB' },
+  ];
+  const session = partial<Session>({
+    api: { call: async () => ({ data: { consequences } }) },
+    system: { askLine: async () => 'no', stdoutIsTerminal: true, err() {} },
+  });
+  const method = { verb: 'POST', path: '/nodes/{node}/status', params: {} } as const;
+  const question = confirmConsequences(session, method, '/nodes/pve1/status', { command: 'reboot' });
+  await expect(question).rejects.toThrow('nothing was changed');
+});

@@ -30,6 +30,11 @@ test.each<[string, Parameters<typeof planFor>, number[]]>([
     [13, { 'boot/grub/grubenv': `saved_entry=gnulinux-${release(9)}-advanced` }],
     [13, 12, 9],
   ],
+  [
+    'an old kernel is the last proven one',
+    [13, { 'boot/grub/ryokan-kernel.env': `proven=${release(9)}` }],
+    [13, 12, 9],
+  ],
   ['GRUB selects by position', [10, { 'etc/default/grub': 'GRUB_DEFAULT="1>6"' }], [13, 12, 11, 10, 9]],
   ['GRUB selects its first entry', [10, { 'etc/default/grub': 'GRUB_DEFAULT=0' }], [13, 10, 9]],
   ['a package is on hold', [13, {}, stanza(`linux-headers-${release(8)}`, '', 'hold')], [13, 12, 8]],

@@ -9,6 +9,7 @@ import { bootSpace } from './boot-space.ts';
 import { cleanupFindings, planCleanup } from './cleanup.ts';
 import { isDpkgLocked } from './dpkg-lock.ts';
 import { brokenPackages, isInstalling } from './install.ts';
+import { kernelTrial, trialFindings } from './kernel-trial/trial.ts';
 import { machinePackages, type UpgradePlan } from './packages.ts';
 import { bootProblem, rebootReasons } from './reboot.ts';
 import {
@@ -163,6 +164,12 @@ export function* kernelFindings(problem: Text | undefined): Generator<Finding> {
       remedy: msg`[updates.kernelRemedy] Free up space in /boot and install the headers of that kernel. Then run 'dkms autoinstall -k VERSION' if modules are missing, and 'update-initramfs -c -k VERSION'`,
     });
 }
+
+/** Is separate from `updatesCheck`, which reports nothing while apt fails. */
+export const kernelTrialCheck = (services: Pick<Services, 'paths' | 'settings'>): HealthCheck => ({
+  id: 'kernel-trial',
+  run: () => (readOnlyReason(services) ? [] : trialFindings(kernelTrial())),
+});
 
 export const clusterUpdateCheck = ({ store }: Pick<Services, 'store'>): HealthCheck => ({
   id: 'cluster-update',

@@ -5,6 +5,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptCleanupPlan } from '@ryokan/api/methods/node/packages.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
+import { readTrialRecords } from './kernel-trial/state.ts';
 import { flavorOf, type Machine } from './reboot.ts';
 
 export type Kernel = ResultOf<typeof nodeAptCleanupPlan>['kernels'][number];
@@ -97,7 +98,7 @@ export async function listKernels({ root, kernel: running }: Machine): Promise<K
   const like = (kernel: string) => (other: string) => flavorOf(other) === flavorOf(kernel);
   // A kernel that is newer than the running one may never have booted, so an older one is the better fallback.
   const older = bootable.filter(like(running)).find((release) => newestFirst(running, release) < 0);
-  const fallbacks = older ? [older] : bootable.slice(0, 2);
+  const fallbacks = [readTrialRecords(root).state.proven, ...(older ? [older] : bootable.slice(0, 2))];
   const selection = bootSelection(root);
   const reasonToKeep = (release: string, own: readonly InstalledPackage[]): Kernel['keep'] => {
     if (release === running) return 'running';

@@ -6,6 +6,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
+import { failedKernel, readTrialRecords } from './kernel-trial/state.ts';
 
 export interface Machine {
   readonly root: string;
@@ -31,6 +32,19 @@ function newestKernel({ root, kernel }: Machine): string | undefined {
     .at(-1);
 }
 
+/** Returns the installed kernel that a reboot would start for the first time. It can have the running release. */
+export function unbootedKernel(machine: Machine): string | undefined {
+  const { root, kernel, bootTimeMs } = machine;
+  const records = readTrialRecords(root);
+  const { kernel: preferred, fallback, problem } = records.plan ?? {};
+  // GRUB may prefer a new kernel of another flavor.
+  const isPlanned = !problem && preferred !== fallback && preferred !== kernel;
+  const next = failedKernel(records) ? fallback : isPlanned ? preferred : newestKernel(machine);
+  const image = statSync(join(root, `boot/vmlinuz-${next}`), { throwIfNoEntry: false });
+  // Debian's kernel packages create no marker, and an update may keep the name of the release.
+  return image && (next !== kernel || image.ctimeMs > bootTimeMs) ? next : undefined;
+}
+
 /** The CPU loads new microcode only at boot, and these packages create no marker. */
 const microcodePackages = ['intel-microcode', 'amd64-microcode'];
 
@@ -40,7 +54,7 @@ export const updateNeedsReboot = (name: string): boolean =>
 
 /** Returns the packages that require a reboot, as far as they are known, or undefined if none is required. */
 export function rebootReasons(machine = thisMachine()): string[] | undefined {
-  const { root, kernel, bootTimeMs } = machine;
+  const { root, bootTimeMs } = machine;
   const marker = join(root, 'run/reboot-required');
   const packages = new Set(readTextIfPresent(`${marker}.pkgs`)?.split('\n').filter(Boolean));
   for (const name of microcodePackages) {
@@ -48,10 +62,8 @@ export function rebootReasons(machine = thisMachine()): string[] | undefined {
     const list = statSync(join(root, `var/lib/dpkg/info/${name}.list`), { throwIfNoEntry: false });
     if (list?.size && list.mtimeMs > bootTimeMs) packages.add(name);
   }
-  // Debian's kernel packages create no marker, and an update may keep the name of the release.
-  const newest = newestKernel(machine);
-  if (newest && (newest !== kernel || statSync(join(root, `boot/vmlinuz-${newest}`)).ctimeMs > bootTimeMs))
-    return [...packages.add(`linux-image-${newest}`)];
+  const kernel = unbootedKernel(machine);
+  if (kernel) return [...packages.add(`linux-image-${kernel}`)];
   return existsSync(marker) || microcodePackages.some((name) => packages.has(name))
     ? [...packages]
     : undefined;

@@ -12,8 +12,10 @@ import { assertPowerControlAvailable } from '../../node/power.ts';
 import type { Services } from '../../node/services.ts';
 import { readOnlyReason } from './apt.ts';
 import { isInstalling } from './install.ts';
+import { kernelTrial } from './kernel-trial/trial.ts';
+import { releaseOfImage } from './kernels.ts';
 import { machinePackages } from './packages.ts';
-import { bootProblem, cephProblem, rebootReasons, updateNeedsReboot } from './reboot.ts';
+import { bootProblem, cephProblem, rebootReasons, thisMachine, updateNeedsReboot } from './reboot.ts';
 import { areListsOutdated, readRefreshState } from './refresh.ts';
 import { connectedInterfaces } from './uplinks.ts';
 
@@ -25,6 +27,9 @@ export async function updateStatus(services: Services): Promise<UpdateStatus> {
   const lists = readRefreshState(services.paths);
   const { refreshed, error } = lists;
   const reboot = rebootReasons();
+  const readOnly = readOnlyReason(services);
+  const isKernelExpected = updates.some(({ Package }) => releaseOfImage(Package));
+  const trial = readOnly ? undefined : kernelTrial(thisMachine(), isKernelExpected);
   return {
     updates: updates.length,
     security: updates.filter(({ Security }) => Security).length,
@@ -38,7 +43,8 @@ export async function updateStatus(services: Services): Promise<UpdateStatus> {
     'reboot-packages': reboot ?? [],
     'lists-outdated': areListsOutdated(lists) ? 1 : 0,
     ...(refreshed === undefined ? {} : { 'last-refresh': refreshed }),
-    ...withTexts({ 'refresh-error': error, 'read-only': readOnlyReason(services) }),
+    ...(trial && { 'kernel-trial': trial.state }),
+    ...withTexts({ 'refresh-error': error, 'read-only': readOnly, 'kernel-notice': trial?.notice }),
   };
 }
 
@@ -48,12 +54,15 @@ export async function readiness(services: Services): Promise<Readiness> {
     recoveryObstacle(services).catch(textOf),
     downDaemons(services),
   ]);
+  const trial = readOnlyReason(services) ? undefined : kernelTrial();
   return {
     'boot-id': bootId(),
     interfaces: readDirOrEmpty('/sys/class/net').filter((name) => /^(?:vmbr|bond)\d+$/.test(name)),
     connected: connectedInterfaces(),
     ...(down.names.length > 0 && { 'ceph-down': down.names }),
+    ...(trial && { 'kernel-trial': trial.state }),
     ...withTexts({
+      'kernel-notice': trial?.notice,
       'power-problem': powerProblem(services),
       'boot-problem': bootProblem(),
       'ceph-problem': problem,

@@ -65,6 +65,12 @@ export const updates = {
   'updates.noneBody': 'The package lists are refreshed every night. Refresh them to check now.',
   'updates.counts': 'Updates: {{updates}} (security: {{security}})',
   'updates.needsModify': 'Listing the packages requires the privilege Sys.Modify.',
+  'updates.retryKernel': 'Try at the next reboot',
+  'updates.retryKernelFailed': 'Failed to schedule the trial',
+  'updates.acceptKernel': 'Accept kernel',
+  'updates.acceptKernelTitle': 'Accept the new kernel on {{node}}?',
+  'updates.acceptKernelBody':
+    'The kernel becomes the default without passing its trial. If it does not work, you need the console of the node to select the old one.',
   'updates.rebootRequired': 'Reboot the node to complete an update',
   'updates.broken': 'The installation of these packages is incomplete',
   'updates.held': 'These packages are held back',

@@ -66,6 +66,12 @@ export const updates = {
   'updates.noneBody': 'パッケージリストは毎晩更新されます。今すぐ確認するには、リストを更新してください。',
   'updates.counts': 'アップデート {{updates}} 件 (セキュリティ {{security}} 件)',
   'updates.needsModify': 'パッケージの一覧には Sys.Modify 権限が必要です。',
+  'updates.retryKernel': '次回の再起動で試す',
+  'updates.retryKernelFailed': '試験起動を予約できませんでした',
+  'updates.acceptKernel': 'カーネルを承認',
+  'updates.acceptKernelTitle': '{{node}} の新しいカーネルを承認しますか?',
+  'updates.acceptKernelBody':
+    '試験起動に合格していないカーネルを既定にします。動作しなかった場合は、ノードのコンソールで以前のカーネルを選ぶ必要があります。',
   'updates.rebootRequired': 'アップデートを完了するには、ノードを再起動してください',
   'updates.broken': '次のパッケージのインストールが完了していません',
   'updates.held': '次のパッケージのアップデートは保留されています',

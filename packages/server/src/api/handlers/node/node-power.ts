@@ -20,6 +20,7 @@ import {
 } from '../../../node/power.ts';
 import { witnessOf } from '../../../node/witness-status.ts';
 import { assertNotInstalling } from '../../../procedures/updates/install.ts';
+import { reportKernelChange } from '../../../procedures/updates/kernel-trial/trial.ts';
 import { FinalRuns } from '../../../replication/final-run.ts';
 import { resumeCephFs, suspendCephFs } from '../../../storage/core/activation/unused-mounts.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -56,6 +57,7 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
         authorizeOverride(user, override);
         if (command === 'reboot') await assertNodeSpare(services, override);
         assertPowerSafe();
+        if (command === 'reboot') reportKernelChange();
       },
     },
   );

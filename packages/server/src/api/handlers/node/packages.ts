@@ -11,11 +11,13 @@ import {
   nodeAptUpdateChangelogs,
 } from '@ryokan/api/methods/node/package-history.ts';
 import {
+  nodeAptAcceptKernel,
   nodeAptCleanup,
   nodeAptCleanupPlan,
   nodeAptIndex,
   nodeAptReadiness,
   nodeAptRefresh,
+  nodeAptRetryKernel,
   nodeAptStatus,
   nodeAptUpdates,
   nodeAptUpgrade,
@@ -42,6 +44,7 @@ import {
 import { cleanUp, planCleanup } from '../../../procedures/updates/cleanup.ts';
 import { AptHistory } from '../../../procedures/updates/history.ts';
 import { assertNotInstalling, installUpdates, isInstalling } from '../../../procedures/updates/install.ts';
+import { decideKernel } from '../../../procedures/updates/kernel-trial/trial.ts';
 import { machinePackages } from '../../../procedures/updates/packages.ts';
 import { readRefreshState, refreshLists } from '../../../procedures/updates/refresh.ts';
 import { Repositories } from '../../../procedures/updates/repositories.ts';
@@ -97,8 +100,18 @@ export function packageHandlers(table: HandlerTable, services: Services): void {
   table.on(nodeAptStatus, () => updateStatus(services));
   table.on(nodeAptCleanupPlan, () => planCleanup());
   table.on(nodeAptReadiness, () => readiness(services));
+  kernelHandlers(table, services);
   historyHandlers(table, services);
   repositoryHandlers(table, services);
+}
+
+function kernelHandlers(table: HandlerTable, services: Services): void {
+  const decide = async (decision: 'retry' | 'accept') => {
+    assertManagesPackages(services);
+    await decideKernel(decision);
+  };
+  table.on(nodeAptRetryKernel, () => decide('retry').then(() => null), { plan: () => decide('retry') });
+  table.on(nodeAptAcceptKernel, () => decide('accept').then(() => null), { plan: () => decide('accept') });
 }
 
 function historyHandlers(table: HandlerTable, services: Services): void {

@@ -68,6 +68,12 @@ export const needsReboot = (status: UpdateStatus, { reboot = 'auto' }: RunOption
 export const expectsReboot = (status: UpdateStatus, options: RunOptions): boolean =>
   needsReboot(status, options) || (options.reboot !== 'never' && status['reboot-expected'] === 1);
 
+/** Returns the notice about a new kernel that has failed its trial, or that will boot without one. */
+export const kernelWarning = (
+  report: Pick<UpdateStatus, 'kernel-trial' | 'kernel-notice' | 'texts'>,
+): AnyText | undefined =>
+  report['kernel-trial'] === 'pending' ? undefined : textIn(report, 'kernel-notice');
+
 /** Returns why the cluster cannot do without the node, or undefined if it can. */
 export async function quorumObstacle(
   { client, store, self }: Planner,
@@ -139,6 +145,6 @@ export const planResult = (plan: readonly NodePlan[]): ResultOf<typeof clusterUp
     'reboot-required': status?.['reboot-required'] ?? 0,
     'reboot-expected': reboots ? 1 : 0,
     guests: [...moves],
-    ...withTexts({ blockers }),
+    ...withTexts({ blockers, 'kernel-warning': status && kernelWarning(status) }),
   })),
 });

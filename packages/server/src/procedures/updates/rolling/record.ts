@@ -49,6 +49,8 @@ export interface NodeProgress {
   /** The boot that was asked to end, and when. */
   reboot?: { readonly bootId: string; readonly time: number } | undefined;
   rebooted?: boolean;
+  /** `expected`: the reboot starts a new kernel on trial. `failed`: the update has stopped because of that trial. */
+  kernelTrial?: 'expected' | 'failed' | undefined;
   /** Whether other nodes have refreshed their package lists since this node's installation. */
   hasOlderLists?: boolean;
   /** Packages that apt keeps back on the node. */

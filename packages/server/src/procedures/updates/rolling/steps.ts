@@ -8,9 +8,10 @@ import { nodeStorageList } from '@ryokan/api/methods/storage/storage.ts';
 import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import { NodeRefusal } from '../../../cluster/rpc/node-refusal.ts';
 import { bootPartitionsOutdated, brokenPackages } from '../install.ts';
+import type { Readiness } from '../status.ts';
 import { onNode, type RunContext, waitInRun } from './context.ts';
 import { bringBack, drain, waitForTasks } from './guest-moves.ts';
-import { expectsReboot, hasPackageWork, needsReboot, quorumObstacle } from './plan.ts';
+import { expectsReboot, hasPackageWork, kernelWarning, needsReboot, quorumObstacle } from './plan.ts';
 import { type NodeProgress, nowSeconds, type Step } from './record.ts';
 
 /** systemd forces a reboot after 30 minutes, and a server's firmware needs several more. */
@@ -88,6 +89,7 @@ export const steps: Readonly<Record<Exclude<Step, 'done'>, StepFunction>> = {
   },
 
   async verify(context, progress) {
+    if (progress.kernelTrial && (await checkKernelTrial(context, progress)) === 'retry') return 'reboot';
     await waitInRun(context, verifyTimeoutSeconds, () => missingPart(context, progress));
     const { node } = progress;
     const status = await context.client.get(node, nodeAptStatus, { node });
@@ -108,6 +110,35 @@ export const steps: Readonly<Record<Exclude<Step, 'done'>, StepFunction>> = {
     return 'done';
   },
 };
+
+/**
+ * Waits for the end of the new kernel's trial, and throws once if it has failed. A resumed update then leaves the node on
+ * its old kernel, unless the user has asked for another trial or has accepted the new one.
+ */
+async function checkKernelTrial(context: RunContext, progress: NodeProgress): Promise<'retry' | undefined> {
+  const { client, task } = context;
+  const { node } = progress;
+  let readiness: Readiness | undefined;
+  // The node is offline for a while if it returns to the old kernel.
+  await waitInRun(context, rebootTimeoutSeconds, async () => {
+    readiness = await client.getOnce(node, nodeAptReadiness, { node });
+    return readiness['kernel-trial'] === 'running' ? textIn(readiness, 'kernel-notice') : undefined;
+  });
+  const state = readiness?.['kernel-trial'];
+  const notice = (readiness && textIn(readiness, 'kernel-notice')) ?? '';
+  if (progress.kernelTrial === 'expected' && state === 'failed') {
+    progress.kernelTrial = 'failed';
+    throw new RyokanError(
+      'failed',
+      msg`[updates.trialStopsUpdate] the new kernel does not work. ${notice}. If you resume, the node keeps the old kernel, unless you run 'pvenode updates retry-kernel' on it first`,
+    );
+  }
+  if (state === 'failed') task.warn(onNode(node, notice));
+  if (progress.kernelTrial !== 'failed' || (state !== 'pending' && state !== 'accepted')) return undefined;
+  progress.reboot = undefined;
+  progress.kernelTrial = undefined;
+  return 'retry';
+}
 
 /** Returns what Ceph has not regained after the node's reboot. */
 async function cephObstacle(
@@ -139,7 +170,11 @@ async function requestReboot(context: RunContext, progress: NodeProgress): Promi
     await drain(context, progress);
   } while (await spareObstacle(context, node).catch(textOf));
   // The waits can take hours. A reboot during that time must not be mistaken for the requested one.
-  progress.reboot = { bootId: await requireBootable(context, node), time: nowSeconds() };
+  const readiness = await requireBootable(context, node);
+  progress.reboot = { bootId: readiness['boot-id'], time: nowSeconds() };
+  progress.kernelTrial = readiness['kernel-trial'] === 'pending' ? 'expected' : undefined;
+  const warning = kernelWarning(readiness);
+  if (warning) task.warn(onNode(node, warning));
   await context.save();
   task.log(onNode(node, msg`[updates.stepReboot] rebooting`));
   await client.send(node, nodePower, { node, command: 'reboot' }).catch((error: unknown) => {
@@ -148,12 +183,12 @@ async function requestReboot(context: RunContext, progress: NodeProgress): Promi
   });
 }
 
-/** Returns the ID of the node's current boot. Throws if its newest kernel is incomplete. */
-async function requireBootable({ client }: RunContext, node: string): Promise<string> {
+/** Throws if the node's newest kernel is incomplete. */
+async function requireBootable({ client }: RunContext, node: string): Promise<Readiness> {
   const readiness = await client.get(node, nodeAptReadiness, { node });
   const problem = textIn(readiness, 'boot-problem');
   if (problem) throw new RyokanError('state', problem);
-  return readiness['boot-id'];
+  return readiness;
 }
 
 /** Waits until the cluster and Ceph can do without the node. */

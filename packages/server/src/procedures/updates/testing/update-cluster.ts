@@ -21,6 +21,7 @@ const healthy = {
   storage: 1,
   bootProblem: '',
   oldLists: 0,
+  kernelTrial: '',
 };
 
 /** Three nodes with one update each, which requires a reboot. VM 100 runs on node b, and node a coordinates. */
@@ -88,6 +89,9 @@ export class FakeCluster {
     const upid = decodeURIComponent(path.split('/')[2] ?? '');
     if (path.endsWith('/log')) return this.onQuery('/log') ?? [];
     if (this.results.has(upid)) return { status: 'stopped', exitstatus: this.results.get(upid) };
+    const trial = node.kernelTrial
+      ? { 'kernel-trial': node.kernelTrial, 'kernel-notice': `kernel ${node.kernelTrial}` }
+      : {};
     const responses: Record<string, unknown> = {
       '/apt/status': {
         updates: node.updates,
@@ -98,12 +102,14 @@ export class FakeCluster {
         'lists-outdated': node.oldLists,
         'reboot-required': node.needsReboot,
         'reboot-expected': node.updates && node.hasKernel,
+        ...trial,
       },
       '/apt/readiness': {
         'boot-id': String(node.boot),
         interfaces: [],
         connected: node.connected,
         'boot-problem': node.bootProblem || undefined,
+        ...trial,
       },
       '/storage': [{ storage: 'nfs', enabled: 1, active: node.storage }],
       '/qemu': guestOwner(this.store, 100)?.node === name ? [{ vmid: 100, status: 'running', mem: 1 }] : [],

@@ -44,6 +44,35 @@ export const updates = {
     '次のパッケージのインストールが完了していません: {0}。ログに示された原因を解消してから、もう一度インストールしてください。',
   'updates.kernelRemedy':
     '/boot の空き容量を確保し、そのカーネルのヘッダをインストールしてください。その後、モジュールがない場合は dkms autoinstall -k VERSION を実行し、続けて update-initramfs -c -k VERSION を実行してください。',
+  'updates.trialRunning':
+    'カーネル {0} は試験起動中です。ネットワークが動作しない場合、ノードはカーネル {1} に戻ります。ゲストは試験の終了後に起動します。',
+  'updates.trialFailed': 'カーネル {0} の試験起動に失敗したため、ノードはカーネル {1} を使用します: {2}',
+  'updates.trialPending':
+    '次回の再起動で、カーネル {0} を試験起動します。デーモンかネットワークが動作しない場合、ノードは自動でカーネル {1} に戻ります。',
+  'updates.trialSkipped': 'カーネル {0} は承認済みのため、次回の再起動では試験なしで起動します。',
+  'updates.trialUnavailable':
+    '新しいカーネルが動作しなくても、ノードは以前のカーネルに自動では戻れません ({0})。ノードのコンソールを使えることを確認してください。',
+  'updates.trialReplaced': 'アップデートによって実行中のカーネルが上書きされました',
+  'updates.trialNeedsPackage': 'Ryokan が Debian パッケージからインストールされていません',
+  'updates.trialNeedsGrub': 'このマシンは GRUB で起動していません',
+  'updates.trialNeedsMenu': '「update-grub」で GRUB のメニューに試験起動が追加されていません',
+  'updates.trialOwnDefault': 'GRUB の設定か「grub-reboot」でカーネルが指定されています',
+  'updates.trialNoFallback': '最後に正常に動作したカーネルが削除されています',
+  'updates.trialNoPlace': 'GRUB が EFI システムパーティションにも /boot にも書き込めません',
+  'updates.trialDidNotBoot': '起動しませんでした',
+  'updates.trialUnwritable': 'GRUB がどのディスクにも試験を記録できなかったため、起動していません',
+  'updates.trialInterrupted': '試験中にマシンがクラッシュしたか、再起動されました',
+  'updates.trialNoDaemon': 'デーモンが起動しませんでした',
+  'updates.trialNoGateway': 'ゲートウェイが応答しませんでした',
+  'updates.trialNoLink': '{0} がリンクアップしませんでした',
+  'updates.trialRemedy':
+    'より新しいカーネルを待つか、原因を取り除いてから「pvenode updates retry-kernel」を実行し、再起動してください。ログを書き込める段階まで起動していれば、「journalctl --boot -1」で確認できます。',
+  'updates.runningKernel': '実行中のカーネル {0}',
+  'updates.noNewKernel': 'このノードに新しいカーネルはありません。',
+  'updates.trialUnchanged': '何も変更していません。{0}',
+  'updates.trialHold': 'ノードの新しいカーネルが試験起動中です',
+  'updates.trialStopsUpdate':
+    '新しいカーネルが動作しません。{0}。このまま再開すると、ノードは以前のカーネルを使い続けます。もう一度試す場合は、先にそのノードで「pvenode updates retry-kernel」を実行してください。',
   'updates.kernelIncomplete':
     'カーネル {0} に {1} がありません。再起動する前に、/boot の空き容量と dkms status を確認してください。',
   'updates.cephNotReady': 'Ceph は現在このノードの停止に耐えられません: {0}',

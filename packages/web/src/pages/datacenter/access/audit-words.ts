@@ -142,6 +142,8 @@ export const actionWords: Readonly<Record<string, PlainKey>> = {
   stop: 'guest.stop',
   shutdown: 'guest.shutdown',
   retry: 'action.retry',
+  'retry-kernel': 'updates.retryKernel',
+  'accept-kernel': 'updates.acceptKernel',
   template: 'guest.template',
   pause: 'guest.suspend',
   'suspend-disk': 'guest.suspend',

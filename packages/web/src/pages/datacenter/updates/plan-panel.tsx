@@ -1,7 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { clusterUpdatePlan, clusterUpdateStart } from '@ryokan/api/methods/cluster/cluster-update.ts';
 import { nodeAptRefresh } from '@ryokan/api/methods/node/packages.ts';
-import { textsIn } from '@ryokan/api/text.ts';
+import { textIn, textsIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useOnlineNodeNames } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
@@ -107,7 +107,8 @@ export function PlanPanel() {
 function NodePlan({ row, mayReboot }: { row: Plan['nodes'][number]; mayReboot: boolean }) {
   const t = useT();
   const { updates, security, removals } = row;
-  if (row.skip && !row.held?.length && !row['lists-outdated'] && !row['reboot-required'])
+  const kernelWarning = textIn(row, 'kernel-warning');
+  if (row.skip && !kernelWarning && !row.held?.length && !row['lists-outdated'] && !row['reboot-required'])
     return <Badge tone="good">{t('updates.upToDate')}</Badge>;
   return (
     <div className="ry-updates-lines">
@@ -122,6 +123,7 @@ function NodePlan({ row, mayReboot }: { row: Plan['nodes'][number]; mayReboot: b
         <span>{t('updates.guestsStay')}</span>
       ) : null}
       <GuestLines guests={row.guests} />
+      {kernelWarning ? <Alert isInline isPlain variant="warning" title={localized(kernelWarning)} /> : null}
       {textsIn(row, 'blockers').map((text) => (
         <Alert key={String(text)} isInline isPlain variant="danger" title={localized(text)} />
       ))}

@@ -159,14 +159,18 @@ function PowerMenu({ onChoose }: { onChoose: (action: Action) => void }) {
   );
 }
 
-/** The server never refuses a shutdown for the sake of Ceph, so this warning is all that the user gets. */
-function useCephWarning(node: string, endsNode: boolean): Check[] {
+/** The server never refuses a shutdown for the sake of Ceph or a new kernel, so these warnings are all that the user gets. */
+function useReadinessWarnings(node: string, endsNode: boolean): Check[] {
   const t = useT();
   const enabled = useCan()(`/nodes/${node}`, 'Sys.Audit') && endsNode;
   const { data, error } = useCall(nodeAptReadiness, { node }, { enabled, staleTime: 0 });
   if (!enabled) return [];
-  const problem = data && textIn(data, 'ceph-problem');
-  return problem ? [{ state: 'warning', text: localized(problem) }] : failedCheck(error, t);
+  if (!data) return failedCheck(error, t);
+  const kernelNotice = data['kernel-trial'] === 'pending' ? undefined : textIn(data, 'kernel-notice');
+  const warnings = [textIn(data, 'ceph-problem'), kernelNotice].flatMap((text): Check[] =>
+    text ? [{ state: 'warning', text: localized(text) }] : [],
+  );
+  return warnings.length > 0 ? warnings : failedCheck(error, t);
 }
 
 function ActionDialog(props: {
@@ -191,7 +195,7 @@ function ActionDialog(props: {
   const staying = running.filter((guest) => !guest.hastate).length;
   const checks: Check[] = [
     ...failedCheck(endsNode ? impact.error : null, t),
-    ...useCephWarning(node, endsNode),
+    ...useReadinessWarnings(node, endsNode),
   ];
   if (quorumWarning) checks.push({ state: 'warning', text: localized(quorumWarning) });
   if (endsNode && running.length > 0)

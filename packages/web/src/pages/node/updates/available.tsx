@@ -28,6 +28,7 @@ import { CheckField } from '../../../forms/fields.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { CleanupDialog } from './cleanup-dialog.tsx';
+import { KernelNotice } from './kernel-notice.tsx';
 import { useUpdateTasks } from './use-update-tasks.ts';
 import './updates.css';
 
@@ -41,7 +42,7 @@ export function Available({ node }: { node: string }) {
     <Loaded answer={useCall(nodeAptStatus, { node })}>
       {(status) => (
         <div className="ry-updates">
-          <Notices status={status} />
+          <Notices node={node} status={status} mayModify={mayModify} />
           <div className="ry-updates-table">
             {mayModify ? (
               <UpdateTable node={node} status={status} />
@@ -57,7 +58,7 @@ export function Available({ node }: { node: string }) {
   );
 }
 
-function Notices({ status }: { status: Status }) {
+function Notices({ node, status, mayModify }: { node: string; status: Status; mayModify: boolean }) {
   const t = useT();
   const readOnly = textIn(status, 'read-only');
   const { installing, broken, held } = status;
@@ -84,6 +85,7 @@ function Notices({ status }: { status: Status }) {
             {body || undefined}
           </Alert>
         ))}
+      <KernelNotice node={node} status={status} mayModify={mayModify} />
     </div>
   );
 }
