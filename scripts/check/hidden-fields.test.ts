@@ -69,6 +69,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/datacenter/storage/storage-key.tsx': [1, cleared],
   'pages/datacenter/storage/storage-use-fields.tsx': [4, 'withoutHiddenChanges'],
   'pages/datacenter/updates/run-panel.tsx': [1, steps],
+  'pages/datacenter/updates/guest-update-dialogs.tsx': [1, fixed],
   'pages/guest/actions/clone-dialog.tsx': [1, cleared],
   'pages/guest/actions/migrate-form.tsx': [1, cleared],
   'pages/guest/backups/boot-test-dialog.tsx': [2, fixed],

@@ -56,6 +56,7 @@ export const references: Readonly<Record<string, Reference>> = {
   'lxc:target-vmid': { own: '203', foreign: ['101'] },
   vms: { own: '200', foreign: ['100', '200,100'] },
   'bulk:vms': { own: '200', foreign: ['100'] },
+  'guestUpdates:vms': { own: '200', foreign: ['100'] },
   pool: { own: 'mine', foreign: ['theirs'] },
   'storage:pool': notOwned,
   // These methods need privileges on all storages.

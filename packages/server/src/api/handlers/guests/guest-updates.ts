@@ -1,5 +1,6 @@
 /** Handlers that find and install the updates of guests. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { execPrivileges } from '@ryokan/api/methods/guests/guest-exec.ts';
 import {
   type GuestUpdates,
   guestUpdateAccept,
@@ -38,28 +39,28 @@ function authorizeLocal(services: Services, call: Call, vmid: number): void {
 
 export function guestUpdateTaskHandlers(table: HandlerTable, services: Services): void {
   const { store } = services;
-  const authorizeListed = (vms: readonly number[] = [], call: Call) => {
-    for (const vmid of vms) authorizeUpdate(store, call, vmid);
+  const permitted = (caller: Call) =>
+    snapshotGuests(store)
+      .filter(selectionOf({ all: true }))
+      .flatMap((guest) => (mayUpdate(caller, guest) ? guest.vmid : []));
+  const authorize = (vms: readonly number[] | undefined, call: Call) => {
+    for (const vmid of vms ?? []) authorizeUpdate(store, call, vmid);
+    if (!vms && permitted(call).length === 0) call.authorize('/vms', execPrivileges.lxc);
   };
-  const selected = (vms: readonly number[] | undefined, task: TaskContext) => {
-    if (vms) return { vmids: [...new Set(vms)], isListed: true };
-    const caller = callOf(services, task);
-    const guests = snapshotGuests(store).filter(selectionOf({ all: true }));
-    return {
-      vmids: guests.flatMap((guest) => (mayUpdate(caller, guest) ? guest.vmid : [])),
-      isListed: false,
-    };
-  };
+  const selected = (vms: readonly number[] | undefined, task: TaskContext) => ({
+    vmids: vms ? [...new Set(vms)] : permitted(callOf(services, task)),
+    isListed: vms !== undefined,
+  });
   table.onTask(guestUpdatesCheck, {
-    check: ({ vms }, call) => authorizeListed(vms, call),
+    check: ({ vms }, call) => authorize(vms, call),
     plan: () => void skipInDryRun('refreshes the package lists in the guests'),
     run: ({ vms }, task) => new UpdateRun(services, selected(vms, task), task).check(),
   });
   table.onTask(guestUpdatesRun, {
     check({ vms, all = false }, call) {
+      authorize(vms, call);
       if (all === (vms !== undefined))
         throw new ParameterError({ vms: msg`[patch.guestsOrAll] specify either guests or 'all'` });
-      authorizeListed(vms, call);
     },
     plan: () => void skipInDryRun('takes a snapshot of each guest, and installs its updates'),
     run: ({ vms, all: _all, ...options }, task) =>
