@@ -14,16 +14,20 @@ import {
   rowText,
 } from './row.ts';
 
-const totalOrComment =
-  /^(?:(?:Total|TOTAL|Sum|合計|総計|小計|計|以上|人数)(?:$|[ :]*\d|:)|#(?![A-Z/0]+[!?]?$)|※|```)/;
+const comment = /^(?:#(?![A-Z/0]+[!?]?$)|※|```)/;
+const total = /^(?:Total|TOTAL|Sum|合計|総計|小計|計|以上|人数)(?:$|[ :]*\d|:)/;
+/** These words for a total are also names. Such a row is read like any other if it has a further word or a student number. */
+const totalOrName = /^(?:Total|Sum|計)$/;
 /** The rows that the grade books of Canvas and Moodle add. */
 const gradeBookRow =
   /^(?:Points Possible|Manual Posting|Muted|Student, Test|(?:Overall|Group) average|(?:全|グループ)?平均)$/i;
 
 /** Matches totals, comments, and the rows that an Excel filter hides. */
 export function isRemark(row: Row): boolean {
-  const first = filledCells(row)[0] ?? '';
-  return row.isHidden === true || totalOrComment.test(first) || gradeBookRow.test(first);
+  const [first = '', ...others] = filledCells(row);
+  const isPerson = totalOrName.test(first) && others.some((cell) => /\p{L}|^\d{4,}$/u.test(cell));
+  const isTotal = total.test(first) && !isPerson;
+  return row.isHidden === true || isTotal || comment.test(first) || gradeBookRow.test(first);
 }
 
 /** Without a header, a title is recognized by its words, or as a lone cell that a blank row sets apart. */

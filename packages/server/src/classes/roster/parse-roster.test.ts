@@ -24,6 +24,22 @@ const shiftJis = (text: string) =>
   Uint8Array.from([...text].flatMap((character) => shiftJisCodes.get(character) ?? character.charCodeAt(0)));
 
 describe('parseRoster', () => {
+  it.each(['Sum,Wing', 'Total,Tom', '計,明華'])(
+    'keeps the member %s, whose name is also a word for a total',
+    async (name) => {
+      const file = `Last name,First name,Student ID\nLee,Ann,1001\n${name},1002\nRay,Bob,1003\n`;
+      const { members, errors } = await read(Buffer.from(file));
+      expect([errors, members.map(({ login }) => login)]).toEqual([[], ['1001', '1002', '1003']]);
+    },
+  );
+
+  it('skips a row that has only such a word and a count', async () => {
+    const { errors, members } = await read(
+      Buffer.from('Name,Student ID\nAnn Lee,1001\nBob Ray,1002\nSum,2\n'),
+    );
+    expect([errors, members.length]).toEqual([[], 2]);
+  });
+
   it('reads a Japanese roster with a title, split names and full-width digits', async () => {
     const file = shiftJis(
       '2027年度 情報演習①,,,,,\r\n,,,,,\r\nNo.,学籍番号,姓,名,フリガナ,メールアドレス\r\n' +
