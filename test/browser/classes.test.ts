@@ -118,3 +118,23 @@ test('a teacher creates a class, sees the screen of a member and removes the cla
   await button('Remove').click();
   await page.getByText('No classes').waitFor();
 }, 400_000);
+
+test('a user who becomes a teacher sees the classes without logging in again', async () => {
+  const admin = await node.admin();
+  await admin.call('POST', '/access/users', { userid: 'late@pve', password });
+  const { page: late } = await openPage(browser);
+  await late.goto(node.url);
+  await late.locator('#user').fill('late');
+  await late.locator('#password').fill(password);
+  await late.locator('#realm').selectOption('pve');
+  await late.locator('#user').press('Enter');
+  await late.locator('.ry-sidebar').waitFor();
+  await admin.call('PUT', '/cluster/classes/ceiling', {
+    poolid: 'evening',
+    teacher: 'late@pve',
+    storage: 'local',
+  });
+  await late.goto(`${node.url}/datacenter/search`);
+  await late.getByRole('link', { name: 'Classes', exact: true }).click();
+  await expect.poll(() => late.getByRole('button', { name: 'New class' }).count()).toBeGreaterThan(0);
+});

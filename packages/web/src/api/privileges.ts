@@ -3,10 +3,10 @@
  * what the UI offers and do not enforce access.
  */
 import { accessPermissions } from '@ryokan/api/methods/access/access.ts';
-import { useCallback } from 'react';
+import { useCallback, useEffect } from 'react';
 import { useCall } from './query.ts';
 import type { Guest } from './rows.ts';
-import { session } from './session.ts';
+import { noticePrivileges, session } from './session.ts';
 
 /** Privileges by path. A value of 1 means that the privilege propagates to child paths. */
 export type PermissionTable = Readonly<Record<string, Readonly<Record<string, 0 | 1>>>>;
@@ -54,10 +54,17 @@ export function mayUseBridge(
     .some((path) => isGranted(table, path, 'SDN.Use'));
 }
 
+const noticedTables = new WeakSet<object>();
+
 /** Returns undefined while the permissions are loading, and for root@pam, who needs none. */
 export function usePermissionTable(): PermissionTable | undefined {
   const isRoot = session()?.username === 'root@pam';
   const { data } = useCall(accessPermissions, { denied: true }, { enabled: !isRoot, staleTime: 60_000 });
+  useEffect(() => {
+    if (!data || noticedTables.has(data)) return;
+    noticedTables.add(data);
+    noticePrivileges(new Set(Object.values(data).flatMap(Object.keys)));
+  }, [data]);
   return isRoot ? undefined : data;
 }
 

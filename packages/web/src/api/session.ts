@@ -225,7 +225,10 @@ async function renewIfDue(): Promise<void> {
   const before = current;
   if (!before) return;
   if (hasExpired(before)) return set(undefined);
-  if (Date.now() - before.renewed < renewAfterMs) return;
+  if (Date.now() - before.renewed >= renewAfterMs) await renew(before);
+}
+
+async function renew(before: Session): Promise<void> {
   try {
     const response = await loginClient.call(sessionRenew, { id: 'current' });
     // Another tab may have logged out, logged in or renewed the session in the meantime.
@@ -234,6 +237,22 @@ async function renewIfDue(): Promise<void> {
     // A 401 means that the user was deleted or disabled. After any other error, retry on the next tick.
     if ((error as { status?: number }).status === 401 && current === before) set(undefined);
   }
+}
+
+const comparedPrivileges = new Set<string>();
+
+/** The session's summary dates from the login. Fetches it again if the user has been granted something since. */
+export function noticePrivileges(held: Iterable<string>): void {
+  const summary = Object.values(current?.cap ?? {});
+  const added = [...held].filter(
+    (privilege) =>
+      /^(?:VM\.|Datastore\.|Sys\.|Pool\.Teach)/.test(privilege) &&
+      !comparedPrivileges.has(`${current?.username} ${privilege}`) &&
+      !summary.some((area) => privilege in area),
+  );
+  // A privilege on an unrelated path never enters the summary, and must not cause a loop.
+  for (const privilege of added) comparedPrivileges.add(`${current?.username} ${privilege}`);
+  if (current && added.length > 0) void renew(current);
 }
 
 /** Renews the ticket before it expires and syncs logins and logouts from other tabs. Call once at startup. */

@@ -1,6 +1,8 @@
 import { type ComponentType, lazy, useMemo } from 'react';
 import { Navigate } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
+import { usePermissionTable } from '../../api/privileges.ts';
+import { useSession } from '../../api/session.ts';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useOpenTab } from '../../components/page-navigation.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -59,6 +61,9 @@ export default function DatacenterPage() {
   // The same element keeps the page from rendering at each change of a resource.
   const content = useMemo(() => Tab && <Tab />, [Tab]);
   const { rows } = useResources();
+  // The views depend on the session's privileges, which the table of permissions keeps current.
+  useSession();
+  usePermissionTable();
   const offered = datacenterTabs(t);
   const section = offered.find(({ key }) => key === tab)?.group;
   if (!section) return <Navigate to="/datacenter/summary" replace />;

@@ -4,6 +4,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -16,7 +17,8 @@ import { Note, PendingRow, ProtectionRow } from './protection-row.tsx';
 type BootTest = NonNullable<BackupState['last-test']>;
 
 function useMayBackUp(guest: Guest): boolean {
-  return canOnGuest(useCan(), guest, 'VM.Backup') && guest.status !== 'unknown';
+  const hasStorage = hasAreaPrivilege('storage', 'Datastore.AllocateSpace');
+  return canOnGuest(useCan(), guest, 'VM.Backup') && hasStorage && guest.status !== 'unknown';
 }
 
 /** For auditors of the datacenter, who may read the jobs and the recorded results. */
