@@ -169,11 +169,9 @@ function withFields(schema: TSchema | undefined): { fields?: ResultField[] } {
 }
 
 function resultField(name: string, schema: TSchema): ResultField {
-  const isBit = schema.type === 'integer' && schema.minimum === 0 && schema.maximum === 1;
   const renderer = schema.renderer as string | undefined;
   return {
     name,
-    ...(isBit ? { type: 'boolean' as const } : schema.type ? { type: paramType(schema) } : {}),
     ...(renderer ? { renderer } : {}),
   };
 }

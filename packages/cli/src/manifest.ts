@@ -25,7 +25,6 @@ export interface ResultShape {
 
 export interface ResultField {
   readonly name: string;
-  readonly type?: ParamType;
   /** Formatter for text output: bytes, timestamp, duration, fraction or plain. */
   readonly renderer?: string;
 }
