@@ -13,7 +13,7 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { guestDisplayName } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
-import { Badge, type Tone } from '../../../components/badge.tsx';
+import { Badge } from '../../../components/badge.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { GuestName } from '../../../components/guest-name.tsx';
@@ -24,13 +24,14 @@ import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { GuestUpdateDialog, type OpenDialog } from './guest-update-dialogs.tsx';
 
-const tones: Readonly<Record<Row['state'], Tone>> = {
-  failed: 'bad',
-  updating: 'info',
-  pending: 'warn',
-  unknown: 'quiet',
-  current: 'good',
-};
+/** In the order of their urgency. */
+const badges = {
+  failed: ['bad', 'guestUpdates.state.failed'],
+  updating: ['info', 'guestUpdates.state.updating'],
+  pending: ['warn', 'guestUpdates.state.pending'],
+  unknown: ['quiet', 'guestUpdates.state.unknown'],
+  current: ['good', 'guestUpdates.state.current'],
+} as const;
 
 const checkTypes = ['guestupdatecheck', 'guestcheck'];
 
@@ -125,10 +126,10 @@ function useColumns(open: (dialog: OpenDialog) => void): Column<Row>[] {
       key: 'state',
       title: t('column.status'),
       width: 'min(10rem, 24vw)',
-      sort: ({ state }) => Object.keys(tones).indexOf(state),
+      sort: ({ state }) => Object.keys(badges).indexOf(state),
       render: ({ state }) => (
-        <Badge tone={tones[state]} busy={state === 'updating'}>
-          {t(`guestUpdates.state.${state}`)}
+        <Badge tone={badges[state][0]} busy={state === 'updating'}>
+          {t(badges[state][1])}
         </Badge>
       ),
     },
