@@ -8,6 +8,7 @@ import {
 } from '../../support/containers/stack-project.ts';
 import { postgresImage } from '../../support/images/application-images.ts';
 import { ensureDockerImage } from '../../support/images/docker-image.ts';
+import { backupGate } from '../../support/node/backup-gate.ts';
 
 const timeout = 900_000;
 let site: StackNode;
@@ -53,8 +54,15 @@ test('pulls no image for the guests of another user, unless they are named', { t
   expect(await json('updates')).toMatchObject([{ state: 'pending' }, { state: 'pending' }]);
 });
 
-test('installs the images after snapshots that expire', { timeout }, async () => {
-  await site.ryokan('update db wiki');
+test('waits for a backup, and installs the images after snapshots that expire', { timeout }, async () => {
+  const gate = backupGate(site.folder);
+  const backup = site.ryokan(`vzdump 100 --storage local --script ${gate.script}`);
+  await gate.reached();
+  const update = site.ryokan('update db wiki');
+  const tasks = () => site.ryokan('pvesh get /cluster/tasks -o json');
+  await expect.poll(tasks, { timeout: 120_000, interval: 1000 }).toContain('waiting for another task');
+  gate.open();
+  await Promise.all([backup, update]);
   for (const guest of ['db', 'wiki --service db'])
     expect(await site.ryokan(`exec ${guest} -- cat /etc/image-revision`)).toBe('2\n');
   expect(await json('updates')).toMatchObject([{ images: [] }, { images: [] }]);

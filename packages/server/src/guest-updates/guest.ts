@@ -6,6 +6,7 @@ import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { loadGuest } from '../guests/guest.ts';
 import type { LaunchTask } from '../launch/steps.ts';
+import { waitUntilIdle } from '../snapshot-jobs/reservation.ts';
 import { kindOf } from './check.ts';
 import { type LastUpdate, nowSeconds, readState, saveState, unresolvedUpdate } from './state.ts';
 import { type SystemUpdateRequest, updateSystem } from './system.ts';
@@ -42,6 +43,8 @@ async function updateImages(
 ): Promise<void> {
   const { store } = services;
   const isStack = kindOf(loadGuest(services, vmid).config.properties) === 'stack';
+  // Both methods refuse a guest that is being backed up.
+  await waitUntilIdle(services, vmid, task);
   const outcome = (result: LastUpdate['result'], problem?: AnyText): LastUpdate => ({
     time: nowSeconds(),
     upid: task.upid,

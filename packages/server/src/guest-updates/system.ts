@@ -6,9 +6,8 @@ import { holdRunningShare } from '../guests/core/quota/restart.ts';
 import { loadGuest, withLockedGuest } from '../guests/guest.ts';
 import { detectShutdown } from '../ha/kept-running.ts';
 import { untilShutdown } from '../launch/update/until-shutdown.ts';
-import { tryReserved } from '../snapshot-jobs/reservation.ts';
+import { whenReserved } from '../snapshot-jobs/reservation.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { waitUntil } from '../util/wait-until.ts';
 import { attemptCheck, listPackages } from './check.ts';
 import type { PendingPackages } from './packages/report.ts';
 import { type GuestWork, runStep } from './packages/step.ts';
@@ -24,7 +23,6 @@ export interface SystemUpdateRequest {
   readonly silenceSeconds?: number | undefined;
 }
 
-const maxBusyMs = 12 * 3_600_000;
 const shutdownSeconds = 600;
 /** Lists that are younger are used as they are, so that all guests of a run get the same versions. */
 const maxListAgeSeconds = 24 * 3600;
@@ -38,16 +36,9 @@ export function updateSystem(
   const { vmid } = request;
   const guest = { type: loadGuest(services, vmid).driver.type, vmid };
   const hasShutdownBegun = detectShutdown(services.paths);
-  return untilShutdown({ vmid, hasShutdownBegun }, wholeTask, async (task) => {
-    const attempt = () =>
-      tryReserved(services, guest, task, () => new SystemUpdate(services, request, task).run());
-    if (await attempt()) return;
-    const note = msg`[snapshot.waits] guest ${vmid}: waiting for another task to end`;
-    task.log(note);
-    task.progress(0, note);
-    if (!(await waitUntil(attempt, { intervalMs: 1000, timeoutMs: maxBusyMs, signal: task.signal })))
-      throw new RyokanError('locked', msg`[snapshot.stillBusy] it is still locked or busy with another task`);
-  });
+  return untilShutdown({ vmid, hasShutdownBegun }, wholeTask, (task) =>
+    whenReserved(services, guest, task, () => new SystemUpdate(services, request, task).run()),
+  );
 }
 
 class SystemUpdate {

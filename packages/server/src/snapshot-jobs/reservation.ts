@@ -1,9 +1,11 @@
 /** Gives automatic work access to a guest without making the requests of users fail. */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { lockOf } from '../guests/core/guest-store.ts';
+import { lockOf, requireGuestOwner } from '../guests/core/guest-store.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { waitUntil } from '../util/wait-until.ts';
 import type { SnapshotGuest } from './jobs.ts';
 
 /**
@@ -34,3 +36,21 @@ export async function tryReserved(
   }
   return hasBegun;
 }
+
+const maxBusyMs = 12 * 3_600_000;
+
+/** Like `tryReserved`, but waits for a busy guest, as long as a large backup can take. It holds nothing meanwhile. */
+export async function whenReserved(...args: Parameters<typeof tryReserved>): Promise<void> {
+  const [, { vmid }, task] = args;
+  const attempt = () => tryReserved(...args);
+  if (await attempt()) return;
+  const note = msg`[snapshot.waits] guest ${vmid}: waiting for another task to end`;
+  task.log(note);
+  task.progress(0, note);
+  if (!(await waitUntil(attempt, { intervalMs: 1000, timeoutMs: maxBusyMs, signal: task.signal })))
+    throw new RyokanError('locked', msg`[snapshot.stillBusy] it is still locked or busy with another task`);
+}
+
+/** For work that takes the guest's locks itself, and would fail on those of a backup. */
+export const waitUntilIdle = (services: GuestServices, vmid: number, task: TaskContext): Promise<void> =>
+  whenReserved(services, { type: requireGuestOwner(services.store, vmid).type, vmid }, task, async () => {});

@@ -12,6 +12,7 @@ import {
 } from '../../guests/image-update-record.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';
 import { readStackState } from '../../guests/stack/containers.ts';
+import { waitUntilIdle } from '../../snapshot-jobs/reservation.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { GoBackSpace } from '../update/go-back-space.ts';
 import { isRecordCurrent, isTemporary, recordedGuest, reserved, uncancelable } from '../update/steps.ts';
@@ -138,10 +139,12 @@ class Change {
 }
 
 /** Backups and migrations wait until the stack has one of its two states. */
-export function switchOver(context: ChangeContext, plan: ChangePlan): Promise<void> {
+export async function switchOver(context: ChangeContext, plan: ChangePlan): Promise<void> {
   const { stack, task } = context;
   const { services, vmid } = stack;
   const { project, staged, tags, wasHealthy, waitSeconds, edits } = plan;
+  // A backup may have begun during the pull.
+  await waitUntilIdle(services, vmid, task);
   const space = new GoBackSpace(services, { vmid, keepsData: false });
   const reserveSpace = (hasRestorePoint: boolean) =>
     withLockedGuest(services, vmid, task, () => space.reserveOnStorages(false, { hasRestorePoint }));

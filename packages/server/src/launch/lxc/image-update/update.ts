@@ -81,6 +81,11 @@ export interface UpdateRequest {
 export function assertUpdatable(services: GuestServices, vmid: number): string {
   const properties = propertiesOf(services, vmid);
   assertFromImage(properties, vmid);
+  if (properties.lock === 'backup')
+    throw new RyokanError(
+      'locked',
+      msg`[application.inBackup] CT ${vmid} was not updated, because it is being backed up. Try again when the backup has ended`,
+    );
   assertGuestUnlocked(properties, 'lxc');
   const root = rules.volumeOf('rootfs', properties.rootfs ?? '');
   if (root === undefined || properties.template === '1')

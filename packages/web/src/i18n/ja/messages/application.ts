@@ -35,6 +35,8 @@ export const application = {
   'application.cannotKeepData': 'ロールバックすると {0} の新しいデータが失われます: {1}',
   'application.rootNotReplaceable':
     'CT {0} はテンプレートであるか、ルートがストレージのボリュームではないため、イメージを更新できません。',
+  'application.inBackup':
+    'バックアップ中のため、CT {0} は更新されていません。バックアップの終了後にもう一度実行してください。',
   'application.updateInProgress':
     'CT {0} のイメージの更新がまだ終わっていません。タスクの終了をお待ちください。',
   'application.resumesUpdate': '途中で止まった CT {0} のイメージの更新を再開します',
