@@ -129,4 +129,8 @@ test('keeps a command in a VM running while a backup freezes its file systems', 
 test('forwards a port to a guest of another node by its name', { timeout }, async () => {
   await ryokan('port-forward add far 80 --port 2280'.split(' '));
   expect((await ryokan('port-forward list --node pve2'.split(' '))).stdout).toMatch(/2280.*tcp.*102/);
+  const refusal = async (line: string) => (await ryokan(line.split(' '), { okCodes: [255] })).stderr;
+  expect(await refusal('port-forward add far 81 --port 2280')).not.toContain('takes a VMID');
+  await ryokan('port-forward add near 9000-9002'.split(' '));
+  expect(await refusal('port-forward remove 9001')).toContain('as part of 9000-9002');
 });

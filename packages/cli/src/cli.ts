@@ -16,7 +16,7 @@ import { synopsis } from './help.ts';
 import { type LocalCommand, specOf } from './local-command.ts';
 import type { CliMethod } from './manifest.ts';
 import { outputOptions } from './output/render.ts';
-import { runMethod } from './run-method.ts';
+import { acceptsGuestName, runMethod } from './run-method.ts';
 import { dataDirOf, Session } from './session.ts';
 import { isUtf8, type System } from './system.ts';
 
@@ -130,7 +130,7 @@ async function runCommand(
     assertRequiredParams(found.spec, parsed);
     return await found.local.run(session, parsed);
   } catch (error) {
-    if (error instanceof Error)
+    if (error instanceof Error && !acceptsGuestName(found.spec))
       error.message = `${error.message.trimEnd()}${await vmidHint(session, parsed)}`;
     throw withDisplayNameHint(error, found.spec, parsed);
   }

@@ -36,7 +36,7 @@ export async function runMethod(
   const spec = commandOf(session.manifest, method);
   assertRequiredParams(spec, parsed);
   const params = await readParams(session, spec, parsed);
-  if (spec.words === 'ryokan port-forward add') await resolveGuest(session, params);
+  if (acceptsGuestName(spec)) await resolveGuest(session, params);
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
   if (spec.words === 'vzdump' && rest.stdout === '1') return backUpToStdout(session, params, path, rest);
@@ -57,6 +57,9 @@ export async function runMethod(
   const hasBlockers = spec.words === 'pveceph plan' && isRecord(data) && !data.ready;
   return hasBlockers ? exitCode.refused : code;
 }
+
+export const acceptsGuestName = ({ words }: { readonly words: string }): boolean =>
+  words === 'ryokan port-forward add';
 
 /** Accepts a name as `vmid`, and defaults to the guest's node. */
 async function resolveGuest(session: Session, params: ParamValues): Promise<void> {

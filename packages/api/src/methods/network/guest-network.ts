@@ -127,7 +127,7 @@ export const portForwardAdd = defineMethod({
   params: Type.Object({
     node: Node(),
     vmid: Vmid(),
-    'guest-port': ports('Port in the guest, or a range such as 8000-8010.'),
+    'guest-port': ports('Port in the guest, or a range such as 9000-9010.'),
     port: Optional(
       ports(
         'Port on the node, or the first one of a range. Default: the first free port from 2200, or of the delegated range. A range keeps its numbers if they are free.',

@@ -309,10 +309,18 @@ export async function removePortForward(
   author: string,
 ): Promise<void> {
   const forward = findPortForward(host, removed);
-  if (!forward)
+  if (!forward) {
+    const { store, settings } = host;
+    const range = forwardsOnNode(store, storedPortForwards(store, removed.vmid), settings.node).find(
+      (other) =>
+        other.proto === removed.proto && other.port <= removed.port && removed.port <= lastPort(other),
+    );
     throw new RyokanError(
       'not-found',
-      msg`[network.forwardMissing] port ${formatPortSpan(removed)}/${removed.proto} of node ${host.settings.node} is not forwarded`,
+      range && formatPortSpan(range) !== formatPortSpan(removed)
+        ? msg`[network.forwardInRange] port ${formatPortSpan(removed)} is forwarded as part of ${formatPortSpan(range)}. Remove that as a whole`
+        : msg`[network.forwardMissing] port ${formatPortSpan(removed)}/${removed.proto} of node ${settings.node} is not forwarded`,
     );
+  }
   await editForwards(host.store, forward, [], author);
 }

@@ -2,6 +2,7 @@
  * Lets a rollback restore the forwards that later changes of a stack have removed. The node keeps this list, because the
  * guest is stopped during a rollback, and because its users must not choose which ports a rollback opens.
  */
+import { formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
@@ -61,13 +62,16 @@ export async function restoreDroppedForwards(
   const due = stored?.dropped?.filter(isDue) ?? [];
   if (due.length === 0) return;
   for (const { droppedAt: _droppedAt, follows = false, ...forward } of due) {
-    const { guestPort } = forward;
+    const { guestPort, count } = forward;
     const proto = forward.proto === 'udp' ? 'udp' : 'tcp';
     const present = storedPortForwards(services.store, vmid);
     if (present.some((other) => other.guestPort === guestPort && other.proto === proto)) continue;
-    const label = `${guestPort}/${proto}`;
+    const label = `${formatPortSpan({ port: guestPort, count })}/${proto}`;
     await addPortForward(services, { ...forward, vmid, proto, follows }, task.user).then(
-      (port) => task.log(msg`[stack.forwarded] port ${String(port)} of the node leads to ${label}`),
+      (port) =>
+        task.log(
+          msg`[stack.forwarded] port ${formatPortSpan({ port, count })} of the node leads to ${label}`,
+        ),
       (error: unknown) =>
         task.warn(
           msg`[stack.forwardNotRestored] Port ${label} is not forwarded again: ${textOf(error)}. Run 'ryokan apply ${vmid} --forward' once the stack is running.`,

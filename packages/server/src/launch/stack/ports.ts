@@ -1,5 +1,6 @@
 /** Forwards ports of the node to the ports that a stack in a private network publishes. */
 
+import { formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
@@ -104,11 +105,14 @@ export class StackPorts {
     for (const { port: guestPort, proto, count } of this.wanted) {
       const add = (port?: number) =>
         addPortForward(services, { ...this.rights, vmid, guestPort, proto, count, port }, task.user);
-      const label = labelOf({ port: guestPort, proto });
+      const label = `${formatPortSpan({ port: guestPort, count })}/${proto}`;
       await add(guestPort)
         .catch((error: unknown) => (error instanceof ParameterError ? add() : Promise.reject(error)))
         .then(
-          (port) => task.log(msg`[stack.forwarded] port ${String(port)} of the node leads to ${label}`),
+          (port) =>
+            task.log(
+              msg`[stack.forwarded] port ${formatPortSpan({ port, count })} of the node leads to ${label}`,
+            ),
           (error: unknown) =>
             task.warn(msg`[stack.notForwarded] Port ${label} is not forwarded: ${textOf(error)}`),
         );

@@ -181,6 +181,8 @@ export const network = {
   'network.forwardPortOfNode': 'ポート {0} はノード自身が使用します。別のポートを指定してください。',
   'network.forwardPortTaken':
     'ポート {0} はすでにゲスト {1} に転送されています。別のポートを指定してください。',
+  'network.forwardInRange':
+    'ポート {0} は {1} の一部として転送されています。{1} をまとめて削除してください。',
   'network.forwardMissing': 'ノード {2} のポート {0}/{1} は転送されていません。',
   'network.connectThroughNode':
     '{0} にはノード {1} からのみ接続できるため、このコマンドにはそのノードへの SSH ログインが必要です。',
