@@ -1,12 +1,14 @@
 /** Lets Compose in the guest resolve a project, and reads the few fields that Ryokan needs. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { type Static, type TSchema, Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { errorSummary, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { type Stack, tryScript } from '../../guests/stack/commands.ts';
 import { type DefinedServices, isLoopbackAddress } from '../../guests/stack/containers.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
 import { type Staged, withStagedFiles } from './staging.ts';
+import { composeError } from './variables.ts';
 
 const { Optional } = Type;
 const text = () => Optional(Type.String());
@@ -55,7 +57,7 @@ export async function resolveProject(stack: Stack, staged: Staged): Promise<Proj
   const project = code === 0 ? parseProject(stdout, stderr) : undefined;
   if (project) return project;
   throw new ParameterError({
-    compose: msg`[stack.rejected] Compose cannot read the project: ${errorSummary(stderr) || code}`,
+    compose: msg`[stack.rejected] Compose cannot read the project: ${(await composeError(stack, stderr)) || code}`,
   });
 }
 

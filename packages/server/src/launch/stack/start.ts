@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { GuestCommandTimeout } from '../../guests/exec/run.ts';
-import { errorSummary, forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
 import {
   type DefinedServices,
   definedServicesFile,
@@ -19,6 +19,7 @@ import { waitUntil } from '../../util/wait-until.ts';
 import { rememberStartedFiles } from './commit.ts';
 import { listed } from './findings.ts';
 import { definedServices, externalNames, type Project } from './model.ts';
+import { composeError } from './variables.ts';
 
 /** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
 export const failureFile = `${stateFolder}/failure.log`;
@@ -92,7 +93,7 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
     const culprit = containers.find(({ container }) => result.stderr.includes(`container ${container} `));
     const failed =
       culprit ?? containers.find(({ name }) => result.stderr.includes(`service "${name}" didn't`));
-    const text = msg`[stack.upFailed] Compose could not start the services: ${errorSummary(result.stderr)}`;
+    const text = msg`[stack.upFailed] Compose could not start the services: ${await composeError(stack, result.stderr)}`;
     throw await failureOf(stack, failed, text);
   }
   const timeoutSeconds = Math.max(0, timeout - (performance.now() - began)) / 1000;
