@@ -1,11 +1,16 @@
 /** Updates Debian containers while the package manager, the guest, the repository or the node misbehaves. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { notesService, type PatchSite, startPatchSite } from '../../support/containers/patch-site.ts';
+import { ensureTiny } from '../../support/images/built-in-image.ts';
 import { tokenSession } from '../../support/node/api-session.ts';
+import { killWorker } from '../../support/node/kill-worker.ts';
 
 const timeout = 600_000;
 let site: PatchSite;
 let version = 1;
+/** Each has sent one report. */
+let failedRuns = 0;
 
 const publish = (options: Parameters<typeof notesService>[1] = {}) =>
   site.publish(++version, notesService(version, options));
@@ -15,6 +20,7 @@ const snapshotCount = async (vmid: number) =>
 const failure = async (line: string) => {
   const { code, stderr } = await site.attempt(line);
   expect(code, stderr).not.toBe(0);
+  if (line.startsWith('update ')) failedRuns++;
   return stderr;
 };
 /** Keeps the upgrade waiting until /run/go exists. */
@@ -81,9 +87,13 @@ describe('the update of guests', { timeout }, () => {
     expect(stderr).toMatch(/printed nothing for 10 s.*\| secret-output/s);
     const { upid = '', snapshot } = (await site.rowOf('one')) ?? {};
     expect(await site.ryokan('pvenode task log', upid)).not.toContain('secret-output');
+    expect(await failure('update one')).toContain('an earlier upgrade is still running');
     await site.ryokan('stop one --force');
     await site.ryokan('start one');
+    const count = await snapshotCount(100);
     await site.ryokan('update one');
+    // A snapshot of the half-installed guest would be the default target of a rollback.
+    expect(await snapshotCount(100)).toBe(count);
     expect(await site.served('one')).toBe(version);
     expect(await site.rowOf('one')).toMatchObject({ state: 'current' });
     expect(await site.ryokan('pct listsnapshot 100')).toContain(snapshot);
@@ -141,6 +151,33 @@ describe('the update of guests', { timeout }, () => {
     };
     expect((await update()).code).toBe(0);
     expect((await update()).stderr).toMatch(/no way back: the guest has 3 expiring snapshots/);
+    failedRuns++;
     expect(await site.served('two')).toBe(version - 1);
+  });
+
+  test('gives way to a forced stop, and reports a run whose worker is killed', async () => {
+    await publish({ before: gate });
+    const upid = (await site.ryokan('update one --detach')).trim();
+    await atGate();
+    await killWorker(upid);
+    const history = () => site.ryokan('notification history -o json');
+    const failures = async () =>
+      JSON.parse(await history()).filter((entry: object) => /Guest update failed/.test(JSON.stringify(entry)))
+        .length;
+    await expect.poll(failures, { timeout: 60_000, interval: 1000 }).toBe(failedRuns + 1);
+    await site.ryokan('stop one --force');
+    expect(await site.rowOf('one')).toMatchObject({ state: 'failed' });
+  });
+
+  test('follows a slow package manager in a guest with BusyBox', async () => {
+    await ensureTiny();
+    await site.ryokan('launch tiny small --container --disk 1');
+    expect(await failure('updates small --refresh')).toContain('none of apt, dnf and apk');
+    await site.shell(
+      'small',
+      `mkdir -p /etc/apk; echo notes | tee /etc/apk/world >/etc/apk/repositories
+      printf '#!/bin/sh\\nsleep 2; echo "(1/1) Upgrading notes (1 -> 2)"' >/bin/apk; chmod +x /bin/apk`,
+    );
+    expect(await site.ryokan('updates small --refresh')).toMatch(/small +pending +1 +unknown/);
   });
 });

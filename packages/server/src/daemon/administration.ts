@@ -44,6 +44,7 @@ import { sanHandlers } from '../api/handlers/storage/san.ts';
 import { trashHandlers } from '../api/handlers/storage/trash.ts';
 import { osdUndos } from '../ceph/osd/create.ts';
 import { acmeUndos } from '../certificates/acme/dns-challenge.ts';
+import { guestUpdateUndos } from '../guest-updates/report.ts';
 import type { Services } from '../node/services.ts';
 import { leaveUndos } from '../procedures/join/interrupted-leave.ts';
 import { joinUndos } from '../procedures/join/join-task.ts';
@@ -64,6 +65,7 @@ function administrationUndos(undos: UndoTable, services: Services): void {
   diskUndos(undos);
   sanUndos(undos, services);
   osdUndos(undos, services);
+  guestUpdateUndos(undos, services);
 }
 
 export function administrationHandlers(table: HandlerTable, services: Services): void {

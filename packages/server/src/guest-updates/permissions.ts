@@ -12,7 +12,8 @@ export const mayUpdate = (caller: Caller, { type, vmid }: { type: GuestType; vmi
 /** The first check keeps a stranger from learning whether the guest exists. */
 export function authorizeUpdate(store: ConfigStore, caller: Caller, vmid: number): void {
   caller.authorize(`/vms/${vmid}`, ['VM.Console']);
-  caller.authorize(`/vms/${vmid}`, execPrivileges[requireGuestOwner(store, vmid).type]);
+  for (const privilege of execPrivileges[requireGuestOwner(store, vmid).type])
+    caller.authorize(`/vms/${vmid}`, [privilege]);
 }
 
 /**

@@ -1,10 +1,12 @@
 /** Words the outcome of a run for each guest, and sends the run's one notification. */
+
 import { type AnyText, asSentence, joinTexts, msg, textIn } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../backup/core/services.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestName } from '../guests/guest-name.ts';
 import { notify } from '../notifications/outbox.ts';
 import { wording } from '../notifications/templates/wording.ts';
+import type { UndoTable } from '../tasks/undo.ts';
 import type { UpdateState } from './state.ts';
 
 interface Success {
@@ -74,4 +76,14 @@ export function sendReport(services: BackupServices, { outcomes, failure, jobId 
       [...(failure ? [asSentence(failure), ''] : []), ...lines],
     ),
   });
+}
+
+export const lostRunUndo = 'guest-update.report';
+
+/** Sends the report of a run whose worker has died, as in a power failure. */
+export function guestUpdateUndos(undos: UndoTable, services: BackupServices): void {
+  const failure = msg`[patch.runLost] the run has ended unexpectedly, for example in a reboot of the node. See the state of each guest with 'ryokan updates'`;
+  undos.onLocal(lostRunUndo, ({ job }) =>
+    sendReport(services, { outcomes: [], failure, jobId: String(job ?? '') || undefined }),
+  );
 }

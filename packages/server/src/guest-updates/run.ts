@@ -8,7 +8,7 @@ import {
   type guestUpdatesRun,
 } from '@ryokan/api/methods/guests/guest-updates.ts';
 import { lxcStatusCurrent } from '@ryokan/api/methods/lxc/lxc.ts';
-import { taskStatus } from '@ryokan/api/methods/node/tasks.ts';
+import { taskStatus, taskStop } from '@ryokan/api/methods/node/tasks.ts';
 import { qemuStatusCurrent } from '@ryokan/api/methods/qemu/qemu.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, joinTexts, msg, textIn } from '@ryokan/api/text.ts';
@@ -24,7 +24,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { retryWhile, waitUntil } from '../util/wait-until.ts';
 import { kindOf, notRunning } from './check.ts';
 import { hasForeignImages } from './permissions.ts';
-import { type Outcome, outcomeText, sendReport } from './report.ts';
+import { lostRunUndo, type Outcome, outcomeText, sendReport } from './report.ts';
 import { readState, unresolvedUpdate } from './state.ts';
 
 export interface RunRequest extends Omit<ParamsOf<typeof guestUpdatesRun>, 'vms' | 'all'> {
@@ -86,6 +86,7 @@ export class UpdateRun {
     const isUnresolved = (vmid: number) => unresolvedUpdate(readState(services.store, vmid)) !== undefined;
     const order = request.vmids.toSorted((a, b) => Number(isUnresolved(b)) - Number(isUnresolved(a)));
     let failure: AnyText | undefined;
+    this.task.undo(lostRunUndo, { job: request.jobId ?? '' });
     try {
       const problems = await this.checkAll();
       // A listed guest that cannot be updated stops the run before it changes any other.
@@ -109,6 +110,7 @@ export class UpdateRun {
     } finally {
       const outcomes = order.map((vmid) => [vmid, this.outcomes.get(vmid) ?? { kind: 'untouched' }] as const);
       await sendReport(services, { outcomes, failure, jobId: request.jobId });
+      this.task.keep();
     }
   }
 
@@ -225,7 +227,15 @@ export class UpdateRun {
       onProgress?.(status.progress ?? 0, textIn(status, 'note') ?? '');
       return status.status === 'stopped';
     };
-    await waitUntil(hasEnded, { intervalMs: 100, maxIntervalMs: 1000, signal: task.signal });
+    try {
+      await waitUntil(hasEnded, { intervalMs: 100, maxIntervalMs: 1000, signal: task.signal });
+    } finally {
+      // The guest's task would keep the guest reserved. A node that does not respond ends it by its timeouts.
+      if (task.signal.aborted)
+        await clusterClient(services, { signal: AbortSignal.timeout(5000) })
+          .send(node, taskStop, { node, upid })
+          .catch(() => {});
+    }
     await services.membership.catchUp();
     this.isUncertain = false;
     await client.waitForTask(upid, (text) =>

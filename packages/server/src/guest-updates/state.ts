@@ -25,7 +25,7 @@ export interface LastUpdate extends WithProblem {
   readonly upid: string;
   /** Stays `running` if the task dies. */
   readonly result: 'running' | 'ok' | 'failed';
-  /** The snapshot from before the update of a system. After several failures in a row, it is that of the first. */
+  /** The snapshot from before the update of a system. A guest that is still broken gets no new one. */
   readonly snapshot?: string | undefined;
   /** What ran before that snapshot. */
   readonly services?: RunningServices | undefined;

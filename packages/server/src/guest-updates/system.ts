@@ -11,9 +11,17 @@ import type { TaskContext } from '../tasks/task.ts';
 import { attemptCheck, listPackages } from './check.ts';
 import type { PendingPackages } from './packages/report.ts';
 import { type GuestWork, runStep } from './packages/step.ts';
-import { interrupted, type LastUpdate, nowSeconds, readState, saveState, unresolvedUpdate } from './state.ts';
+import {
+  failedCheck,
+  interrupted,
+  type LastUpdate,
+  nowSeconds,
+  readState,
+  saveState,
+  unresolvedUpdate,
+} from './state.ts';
 import { assertWorking, observeBefore, waitForBoot } from './verdict.ts';
-import { planWayBack, takeWayBack } from './way-back.ts';
+import { planWayBack, renewWayBack, takeWayBack } from './way-back.ts';
 
 export interface SystemUpdateRequest {
   readonly vmid: number;
@@ -68,19 +76,32 @@ class SystemUpdate {
       task.log(msg`[patch.judgesAgain] the last update has not ended well, so the guest is checked again`);
       return this.conclude(earlier, () => assertWorking(work, earlier.services, request.waitSeconds));
     }
-    await planWayBack(services, vmid, request.maySnapshot);
+    const kept = earlier && (await this.keptWayBack(earlier, pending));
+    if (!kept) await planWayBack(services, vmid, request.maySnapshot);
     if (pending.count > 0) await runStep(work, 'download');
     const before = await observeBefore(work, earlier?.services);
-    const name = await planWayBack(services, vmid, request.maySnapshot);
-    await takeWayBack(services, vmid, name, task);
-    const snapshot = this.existing(earlier?.snapshot) ?? name;
+    const snapshot = kept ?? (await planWayBack(services, vmid, request.maySnapshot));
+    if (!kept) await takeWayBack(services, vmid, snapshot, task);
     await this.conclude({ snapshot, services: before }, async () => {
       await this.install(pending);
       await assertWorking(work, before, request.waitSeconds);
     });
     task.log(
-      msg`[stack.previousState] the previous state is kept for 7 days in the snapshot '${name}'. To go back, run 'ryokan rollback ${vmid} ${name}'`,
+      msg`[stack.previousState] the previous state is kept for 7 days in the snapshot '${snapshot}'. To go back, run 'ryokan rollback ${vmid} ${snapshot}'`,
     );
+  }
+
+  /** Returns the snapshot of an earlier update if the guest is still broken. A new one would be no way back. */
+  private async keptWayBack(earlier: LastUpdate, pending: PendingPackages): Promise<string | undefined> {
+    const { services, vmid, task, work } = this;
+    const name = this.existing(earlier.snapshot);
+    const works = () =>
+      assertWorking({ ...work, task: { ...task, log: () => {} } }, earlier.services, 1).then(
+        () => true,
+        () => false,
+      );
+    if (name === undefined || (!pending.isHalfInstalled && (await works()))) return undefined;
+    return (await renewWayBack(services, vmid, name, task)) ? name : undefined;
   }
 
   /** Stores the result, and throws if there is none. */
@@ -99,7 +120,8 @@ class SystemUpdate {
 
   private async install(before: PendingPackages): Promise<void> {
     const { services, vmid, work, task, request } = this;
-    await saveState(services.store, vmid, { packages: undefined });
+    const packages = failedCheck(msg`[patch.changed] an update has changed the packages. Check again`);
+    await saveState(services.store, vmid, { packages });
     if (before.count > 0) await runStep(work, 'upgrade');
     let after = await this.list();
     if (after.needsReboot && request.mayReboot) {

@@ -2,7 +2,8 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { expiryMark, markOf } from '../guests/core/snapshots/marks.ts';
+import { updateGuestConfigFile } from '../guests/core/guest-store.ts';
+import { expiryMark, markOf, withMark } from '../guests/core/snapshots/marks.ts';
 import { removeSnapshot } from '../guests/core/snapshots/removal.ts';
 import { assertCanRollBack } from '../guests/core/snapshots/rollback.ts';
 import { assertCanSnapshot, takeSnapshot } from '../guests/core/snapshots/snapshot.ts';
@@ -67,4 +68,26 @@ export async function takeWayBack(
     task.signal.throwIfAborted();
     throw noWayBack(cause);
   }
+}
+
+/** Extends the life of an earlier snapshot, unless the user keeps it longer. Returns false if it is no way back now. */
+export async function renewWayBack(
+  services: GuestServices,
+  vmid: number,
+  name: string,
+  task: TaskContext,
+): Promise<boolean> {
+  try {
+    await assertCanRollBack(services, loadGuest(services, vmid).driver, vmid, name);
+  } catch {
+    return false;
+  }
+  const mark = expiryMark(snapshotLifetime);
+  await updateGuestConfigFile(services, vmid, task.user, (file) =>
+    (markOf(file, name).expire ?? Infinity) < (mark.expire ?? 0) ? withMark(file, name, mark) : file,
+  );
+  task.log(
+    msg`[patch.keepsSnapshot] the snapshot '${name}' from before the failed update remains the way back`,
+  );
+  return true;
 }

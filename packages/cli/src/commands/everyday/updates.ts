@@ -27,10 +27,11 @@ async function readRows({ api }: Session, guests: readonly GuestRow[]): Promise<
 
 async function readLog({ api }: Session, guest: Pick<GuestRow, 'node' | 'vmid'>): Promise<string[]> {
   const { text } = (await api.call('GET', `${pathOf(guest)}/log`, {})).data as { text: string };
+  // A carriage return overwrites a line of progress.
   return text
     .trimEnd()
-    .split(/\r?\n|\r/)
-    .map(printable);
+    .split(/\r*\n/)
+    .map((line) => printable(line.slice(line.lastIndexOf('\r') + 1)));
 }
 
 function ageOf(time: number | undefined): string {

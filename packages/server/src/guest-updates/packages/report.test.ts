@@ -19,6 +19,7 @@ describe('parseReport', () => {
       security: 1,
       held: 2,
       needsReboot: true,
+      isHalfInstalled: true,
       names: ['libssl3:amd64', 'tzdata', 'security-tool', 'half-done'],
     });
   });

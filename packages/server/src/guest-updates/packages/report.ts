@@ -9,6 +9,8 @@ export interface PendingPackages {
   /** Updates that apt keeps back, because they are on hold or would remove a package. `count` omits them. */
   readonly held: number;
   readonly needsReboot: boolean;
+  /** An upgrade has left packages unconfigured. */
+  readonly isHalfInstalled?: true;
   /** At most `maxNames`, the security updates first. */
   readonly names: string[];
 }
@@ -17,6 +19,7 @@ interface Listed {
   readonly all: readonly string[];
   readonly security?: readonly string[] | undefined;
   readonly held?: number;
+  readonly isHalfInstalled?: boolean;
 }
 
 type Sections = ReadonlyMap<string, readonly string[]>;
@@ -36,6 +39,7 @@ function listedByApt(lines: readonly string[]): Listed {
     // A new dependency has no present version in brackets.
     all: [...namesIn(lines, /^Inst (\S+) \[/), ...unconfigured],
     security: namesIn(lines, /^Inst (\S+) \[\S+ \(\S+ [^)]*security/i),
+    isHalfInstalled: unconfigured.length > 0,
     held: Number(namesIn(lines, / and (\d{1,6}) not upgraded/)[0] ?? 0),
   };
 }
@@ -81,6 +85,7 @@ export function parseReport(report: string): PendingPackages {
     ...(listed.security || all.size === 0 ? { security: security.size } : {}),
     held: listed.held ?? 0,
     needsReboot: sections.has('reboot'),
+    ...(listed.isHalfInstalled && { isHalfInstalled: true }),
     names: [...security.union(all)].filter((name) => /^\w[\w.+:-]{0,79}$/.test(name)).slice(0, maxNames),
   };
 }

@@ -118,9 +118,9 @@ if [ $code != 0 ] || [ "$step" != list ]; then
 fi
 echo $code >"$d/code.new" && mv "$d/code.new" "$d/code"`;
 
-/** The command line tells the step's process from a later one with its PID. */
-const isAlive = `${environment}
-is_alive() { [ -s "$1/pid" ] && grep -qsF "$1" "/proc/$(cat "$1/pid")/cmdline"; }`;
+/** The command line tells the step's process from a later one with its PID. BusyBox's grep stops at a NUL. */
+const isAlive = String.raw`${environment}
+is_alive() { [ -s "$1/pid" ] && cat "/proc/$(cat "$1/pid")/cmdline" 2>/dev/null | tr '\0' ' ' | grep -qF "$1"; }`;
 
 /**
  * Takes the name of the folder, the step, the type of the guest and `stepScript`. Prints `busy` instead of starting

@@ -32,6 +32,8 @@ const scriptTimeout = deadline(120_000, 'load');
 const stepTimeout = deadline(12 * 3_600_000, 'fixed');
 /** apt waits this long for the lock of another program, without printing. */
 const querySilence = deadline(420_000, 'cpu');
+/** An earlier upgrade may be hung, and a run waits for the check of every guest. */
+const earlierUpgradeTimeout = deadline(15_000, 'fixed');
 const maxReportBytes = 8 * 1024 ** 2;
 
 export const runShell = (
@@ -66,7 +68,7 @@ export async function runStep(work: GuestWork, step: Step): Promise<string> {
   const silenceMs = work.silenceSeconds === undefined ? defaultMs : work.silenceSeconds * 1000;
   if (step !== 'list') task.log(notes[step]);
   task.progress(0, notes[step]);
-  await startStep(work, name, step, silenceMs);
+  await startStep(work, name, step);
   const { code, report } = await followStep(work, name, step, silenceMs);
   // A folder that stays is removed by a later step.
   await runShell(work, cleanUpScript, [name]).catch(() => {});
@@ -80,7 +82,7 @@ export async function runStep(work: GuestWork, step: Step): Promise<string> {
   );
 }
 
-async function startStep(work: GuestWork, name: string, step: Step, timeoutMs: number): Promise<void> {
+async function startStep(work: GuestWork, name: string, step: Step): Promise<void> {
   const { services, vmid, task } = work;
   const args = [name, step, loadGuest(services, vmid).driver.type, stepScript];
   const earlierUpgrade = msg`[patch.waitsForEarlier] waiting for an earlier upgrade in the guest to end`;
@@ -95,10 +97,13 @@ async function startStep(work: GuestWork, name: string, step: Step, timeoutMs: n
     if (stdout.startsWith('busy')) task.progress(0, earlierUpgrade);
     return !stdout.startsWith('busy');
   };
-  if (await waitUntil(start, { intervalMs: 2000, timeoutMs, signal: task.signal })) return;
+  if (
+    await waitUntil(start, { intervalMs: 2000, timeoutMs: earlierUpgradeTimeout.ms(), signal: task.signal })
+  )
+    return;
   throw new RyokanError(
     'locked',
-    msg`[patch.stillBusy] an earlier upgrade is still running in the guest. See its output with 'ryokan updates ${vmid} --log'`,
+    msg`[patch.stillBusy] an earlier upgrade is still running in the guest. See its output with 'ryokan updates ${vmid} --log'. If it hangs, roll the guest back or restart it`,
   );
 }
 

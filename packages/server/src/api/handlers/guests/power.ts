@@ -104,14 +104,16 @@ function startOptions(params: PowerParams): StartOptions {
 
 const shutdownTaskTypes: Readonly<Record<GuestType, string>> = { qemu: 'qmshutdown', lxc: 'vzshutdown' };
 
-/** Stops the guest's running shutdown tasks, which hold its lock. Skips tasks that the caller may not stop. */
+/** Stops the guest's running shutdowns and package updates, which hold its lock. Skips tasks that the caller may not stop. */
 async function stopShutdownTasks(
   { tasks }: Services,
   call: Call,
   type: GuestType,
   vmid: number,
 ): Promise<void> {
-  const { rows } = tasks.list({ source: 'active', vmid, typefilter: shutdownTaskTypes[type] });
+  const rows = [shutdownTaskTypes[type], 'guestupdate'].flatMap(
+    (typefilter) => tasks.list({ source: 'active', vmid, typefilter }).rows,
+  );
   for (const row of rows.filter((candidate) => mayStopTask(call, candidate))) await tasks.stop(row.upid);
 }
 

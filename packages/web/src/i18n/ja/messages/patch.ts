@@ -3,6 +3,10 @@ export const patch = {
   'patch.badReport': 'ゲストから有効なアップデートの一覧が返されませんでした。',
   'patch.checkFailed': '確認できなかったゲストが {0} 台あります。',
   'patch.checkedGuests': 'ゲスト {1} 台のうち {0} 台を確認しました',
+  'patch.changed': 'アップデートでパッケージが変更されました。もう一度確認してください。',
+  'patch.runLost':
+    '処理が途中で終了しました。ノードの再起動などが原因です。「ryokan updates」で各ゲストの状態を確認してください。',
+  'patch.keepsSnapshot': '失敗したアップデートの前のスナップショット「{0}」を、引き続き復旧に使います',
   'patch.checking': 'パッケージ一覧の更新中',
   'patch.checkingGuests': 'アップデートを確認しています',
   'patch.downloading': 'パッケージのダウンロード中',
@@ -61,7 +65,7 @@ export const patch = {
     '{1}に、パッケージマネージャーが終了コード {0} で失敗しました。出力は「ryokan updates {2} --log」で確認できます。',
   'patch.stepLost': '{0}に、ゲストが停止または再起動したか、パッケージマネージャーが強制終了されました。',
   'patch.stillBusy':
-    'ゲストで以前のアップグレードがまだ実行中です。出力は「ryokan updates {0} --log」で確認できます。',
+    'ゲストで以前のアップグレードがまだ実行中です。出力は「ryokan updates {0} --log」で確認できます。応答がない場合は、ゲストをロールバックするか再起動してください。',
   'patch.stillPending': '未適用のアップデートが {0} 個残っています',
   'patch.stillUpdating': 'ゲスト {0} のアップデートはまだ終了していません。',
   'patch.tooManyImages':
