@@ -232,7 +232,7 @@ async function renew(before: Session): Promise<void> {
   try {
     const response = await loginClient.call(sessionRenew, { id: 'current' });
     // Another tab may have logged out, logged in or renewed the session in the meantime.
-    if (current === before) startBrowserSession(response);
+    if (current === before && response.username === before.username) startBrowserSession(response);
   } catch (error) {
     // A 401 means that the user was deleted or disabled. After any other error, retry on the next tick.
     if ((error as { status?: number }).status === 401 && current === before) set(undefined);
