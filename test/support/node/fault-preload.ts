@@ -9,6 +9,7 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import net, { type Socket } from 'node:net';
 import { basename, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import type { FaultAction, FaultPlan } from './faults.ts';
 
 const folder = process.env.RYOKAN_TEST_FAULTS ?? '';
@@ -130,44 +131,22 @@ for (const name of ['link', 'mkdir', 'open', 'rename', 'rm', 'rmdir', 'unlink', 
   };
 }
 
-interface Database {
-  exec(sql: string): void;
-  location(): string | null;
-}
-
-function watchCommits(database: Database): void {
-  const exec = database.exec.bind(database);
-  const watched = (sql: string) => {
-    const isCommit = sql === 'COMMIT' && database.location()?.endsWith('config.db');
+function watchCommits(): void {
+  const { exec } = DatabaseSync.prototype;
+  DatabaseSync.prototype.exec = function (this: DatabaseSync, sql: string) {
+    const isCommit = sql === 'COMMIT' && this.location()?.endsWith('config.db');
     const action = isCommit ? faultAt('commit') : undefined;
     if (action === 'kill') die();
     if (action === 'cancel' || action === 'stall') cancel();
     if (action === 'fail' || action === 'cut') {
       throw Object.assign(new Error('database or disk is full'), { code: 'ERR_SQLITE_ERROR' });
     }
-    exec(sql);
+    exec.call(this, sql);
     if (action === 'kill-after') die();
   };
-  Object.defineProperty(database, 'exec', { value: watched });
-}
-
-const { construct } = Reflect;
-
-/**
- * The methods of the SQLite class cannot be patched, but its package creates every database through
- * `Reflect.construct`. This wrapper hooks each new instance.
- */
-function constructWatched(
-  target: new (...args: never[]) => object,
-  args: ArrayLike<unknown>,
-  ...rest: [] | [new () => object]
-): object {
-  const instance = construct(target, args, ...(rest as [])) as object;
-  if (target.name === 'DatabaseSync') watchCommits(instance as Database);
-  return instance;
 }
 
 if (basename(process.argv[1] ?? '') === 'worker.js' && folder !== '') {
-  Reflect.construct = constructWatched as typeof Reflect.construct;
+  watchCommits();
   syncBuiltinESMExports();
 }
