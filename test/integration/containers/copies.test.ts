@@ -212,7 +212,7 @@ const operations = {
 };
 
 /** The snapshot step that runs while the container and its file system are frozen. */
-const frozenStep = 'run btrfs (2)';
+const frozenStep = 'run btrfs (3)';
 const faultCases: readonly (readonly [keyof typeof operations, string, FaultAction])[] = [
   ['snapshot', 'run nsenter', 'fail'],
   ['snapshot', 'run nsenter', 'kill-after'],
