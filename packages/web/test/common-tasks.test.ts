@@ -113,7 +113,7 @@ test('a snapshot and a tag change of a selection skip a locked guest', async () 
     const { page } = await open(server, '/create');
     await page.route(/cluster\/resources/, async (route) => {
       const { data } = (await (await route.fetch()).json()) as { data: { vmid?: number }[] };
-      const rows = data.map((row) => (row.vmid === 102 ? { ...row, lock: 'backup' } : row));
+      const rows = data.map((row) => (row.vmid === 102 ? { ...row, lock: 'migrate' } : row));
       await route.fulfill({ json: { data: rows } });
     });
     await page.goto(`${server.url}/datacenter/search`);
