@@ -37,7 +37,8 @@ export async function stack({ note }: BenchContext): Promise<Measured[]> {
       await compose('down --volumes --rmi all');
       raw.push(await timed(() => compose('up --wait')));
       await site.ryokan('stop wiki --force');
-      await site.ryokan('remove wiki --yes --permanent');
+      await site.ryokan('remove wiki --yes');
+      await site.ryokan('remove --from-trash all --yes');
     }
   } finally {
     await registry?.stop();
