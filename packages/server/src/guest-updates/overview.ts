@@ -1,4 +1,4 @@
-/** Derives a guest's row in the table of updates from its stored state. What is stale or out of reach is unknown. */
+/** Derives a guest's row in the table of updates from its stored state. Stale or unreachable means unknown. */
 import { type GuestUpdates, maxCheckAgeDays } from '@ryokan/api/methods/guests/guest-updates.ts';
 import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
 import { isInFuture } from '../util/future-time.ts';

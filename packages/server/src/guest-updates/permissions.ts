@@ -9,7 +9,7 @@ import { type GuestType, requireGuestOwner } from '../guests/core/guest-store.ts
 export const mayUpdate = (caller: Caller, { type, vmid }: { type: GuestType; vmid: number }): boolean =>
   caller.can(`/vms/${vmid}`, execPrivileges[type]);
 
-/** The first check keeps a stranger from learning whether the guest exists. */
+/** The first check keeps an unauthorized user from learning whether the guest exists. */
 export function authorizeUpdate(store: ConfigStore, caller: Caller, vmid: number): void {
   caller.authorize(`/vms/${vmid}`, ['VM.Console']);
   for (const privilege of execPrivileges[requireGuestOwner(store, vmid).type])

@@ -11,7 +11,7 @@ import type { UpdateState } from './state.ts';
 
 interface Success {
   readonly kind: 'updated' | 'current';
-  /** What was pending before. */
+  /** The updates that were pending before. */
   readonly packages: number;
   readonly images: number;
   readonly after: UpdateState;

@@ -70,7 +70,7 @@ export async function takeWayBack(
   }
 }
 
-/** Extends the life of an earlier snapshot, unless the user keeps it longer. Returns false if it is no way back now. */
+/** Extends the life of an earlier snapshot, unless the user keeps it longer. Returns false if it is unusable now. */
 export async function renewWayBack(
   services: GuestServices,
   vmid: number,

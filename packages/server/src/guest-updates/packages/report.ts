@@ -46,7 +46,7 @@ function listedByApt(lines: readonly string[]): Listed {
 
 function listedByDnf(lines: readonly string[]): string[] {
   const end = lines.findIndex((line) => /^Obsoleting packages/i.test(line));
-  // dnf wraps the line of a long name, so the name may stand alone.
+  // dnf wraps the line of a long name, so a line may hold only the name.
   return namesIn(end < 0 ? lines : lines.slice(0, end), /^(\S+)\.\w+(?: +\S+ +\S+)? *$/);
 }
 

@@ -19,7 +19,7 @@ import {
 import { printable } from '../../util/text/printable.ts';
 import type { ProjectFiles } from './staging.ts';
 
-/** Those of the Compose Specification, including the ones that Debian 13's Compose does not have yet. */
+/** The keys of the Compose Specification, including those that Debian 13's Compose does not have yet. */
 const topLevelKeys =
   /^(?:version|name|include|services|networks|volumes|secrets|configs|models|jobs|<<|x-.*)$/s;
 /** With one of these, a service has an image, can get one elsewhere, or may never be used. */

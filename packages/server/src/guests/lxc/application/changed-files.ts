@@ -97,7 +97,7 @@ function deletedFiles(
   };
   const isDeleted = (path: string): boolean =>
     path !== '' && !exists(path) && (oldImage.has(path) ? isInFolder(path) : isDeleted(parentOf(path)));
-  // What an image has below a mount point may have been unpacked into the volume.
+  // Image files below a mount point may have been unpacked into the volume.
   const isMounted = (path: string) =>
     isBelow(path, mountPoints) || [...mountPoints, ...volumes].some((mount) => isBelow(mount, [path]));
   const [gone, left] = [new Set<string>(), [] as string[]];

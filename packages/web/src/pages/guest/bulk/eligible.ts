@@ -18,7 +18,7 @@ export function useCurrentGuests(selected: readonly Guest[]) {
 
 /**
  * Splits a selection by the rule of `action` and by `privileges`, of which one is enough. The server waits for the
- * end of the locks in `allowedLocks` or works despite them, so they are no obstacle.
+ * end of the locks in `allowedLocks` or works despite them, so they do not block it.
  */
 export function useEligible(
   selected: readonly Guest[],
