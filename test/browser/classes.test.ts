@@ -68,7 +68,7 @@ test('a teacher chooses the sheet, the header, a column and the rows of a workbo
   await page.getByLabel('Header row').selectOption('1');
   await page.locator('#class-login-column').selectOption('2');
   await page.getByLabel('Full name').selectOption('1');
-  await page.getByText(/Row 5 may not be a member/).waitFor();
+  await page.getByText(/Row 5 has no value in the column/).waitFor();
   await screenshot('mapping');
   expect(await accessibilityFindings(page)).toEqual([]);
   await button('Skip this row').click();
@@ -91,6 +91,12 @@ test('a teacher creates a class, sees the screen of a member and removes the cla
   await chooseRoster('login,name\nann,山田 杏\nsato,佐藤\n');
   await page.getByText("Row 3: The account 'sato@pve' already exists").waitFor();
   await screenshot('dialog');
+  await chooseRoster('Linux 101\nlogin,name\nann,Ann\n,Points Possible\n');
+  await page.getByText(/Row 1 is above the header/).waitFor();
+  expect(await page.getByRole('dialog').textContent()).not.toContain('--');
+  await screenshot('questions');
+  await button('Skip these 2 rows').click();
+  await page.getByText('Row 4 is not a member').waitFor();
   // This file in Shift JIS is too short for its encoding to be detected.
   await chooseRoster(Buffer.from('login,name\nann,\x97\xd1\nbob,Bob\n', 'latin1'));
   await page.getByText(/cannot be read as text/).waitFor();
@@ -134,7 +140,8 @@ test('a user who becomes a teacher sees the classes without logging in again', a
     teacher: 'late@pve',
     storage: 'local',
   });
-  await late.goto(`${node.url}/datacenter/search`);
-  await late.getByRole('link', { name: 'Classes', exact: true }).click();
-  await expect.poll(() => late.getByRole('button', { name: 'New class' }).count()).toBeGreaterThan(0);
+  await late.goto(`${node.url}/datacenter/classes`);
+  await late.getByRole('button', { name: 'New class' }).first().waitFor();
+  await late.goto(`${node.url}/datacenter/audit`);
+  await late.waitForURL('**/datacenter/summary');
 });

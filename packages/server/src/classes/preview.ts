@@ -7,6 +7,7 @@ import type { UserConfigView } from '../access/user-config.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { StoredClass } from './documents.ts';
 import { isCreatedAccount, plannedUsers } from './ownership.ts';
+import { hashedLogin } from './roster/member.ts';
 import { parseRoster, type RosterProblem } from './roster/parse-roster.ts';
 
 /** Includes the names that only the ACL still has, because a new account would inherit those entries. */
@@ -32,7 +33,9 @@ export async function previewRoster(
     stored?.members.filter((member) => isCreatedAccount(store, member)).map(({ record }) => record.user),
   );
   const rows = roster.members.map((member) => {
-    const user = `${prefix}${member.login}@pve`;
+    // A stored member with a letter such as ß in her name can have a hashed login. She keeps her account.
+    const hashed = `${prefix}${hashedLogin(member.name)}@pve`;
+    const user = member.loginSource === 'name' && own.has(hashed) ? hashed : `${prefix}${member.login}@pve`;
     return { ...member, user, isNew: !own.has(user) };
   });
   const problemOf = ({ user, isNew, realm = 'pve' }: (typeof rows)[number]) =>

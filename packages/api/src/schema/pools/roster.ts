@@ -66,6 +66,6 @@ export const RosterOptions = Type.Object({
   'family-column': column('family names'),
   'given-column': column('given names'),
   'skip-rows': rows('Rows of the roster that are not members'),
-  'keep-rows': rows('Rows of the roster that are members although the preview skips or questions them'),
+  'keep-rows': rows('Rows of the roster that are members although the preview questions them'),
 });
 export type RosterOptions = Static<typeof RosterOptions>;

@@ -138,6 +138,12 @@ function optionsOf({ sheet, 'header-row': header, columns, fields }: NonNullable
   return [...(sheet ? [`--roster-sheet ${sheet}`] : []), `--header-row ${header}`, ...mapped].join(', ');
 }
 
+/** The node's messages name no options, because the Web UI shows them too. */
+const rowOptionsOf = ({ row, question }: Preview['errors'][number]): string =>
+  row === undefined ? '' : ` (--skip-rows ${row}${question ? ` or --keep-rows ${row}` : ''})`;
+
+const layoutOptions = `These options choose how the file is read: --roster-encoding, --roster-sheet, --header-row, ${rosterFields.map((field) => `--${field}-column`).join(', ')}\n`;
+
 /** Prints a preview, and throws if the roster has errors. */
 async function showPreview(session: Session, preview: Preview): Promise<void> {
   const { members, leaving, ignored, errors, warnings, layout } = preview;
@@ -151,7 +157,10 @@ async function showPreview(session: Session, preview: Preview): Promise<void> {
     ]);
   for (const { row, text } of ignored) note(session, `Row ${row} is not a member: ${printable(text)}`);
   for (const user of leaving) note(session, `${user} is no longer listed, and loses access.`);
-  for (const { message } of [...warnings, ...errors]) session.system.err(`${printable(message)}\n`);
+  const problems = [...warnings, ...errors];
+  for (const problem of problems)
+    session.system.err(`${printable(problem.message)}${rowOptionsOf(problem)}\n`);
+  if (problems.length > 0) session.system.err(layoutOptions);
   if (errors.length > 0) throw new ApiError(400, 'the roster has errors, so nothing was changed');
 }
 

@@ -12,7 +12,6 @@ import {
   looksLikeNumber,
   mostly,
   type Row,
-  writesFamilyFirst,
 } from './row.ts';
 
 export interface Column {
@@ -75,27 +74,14 @@ export function mapColumns(columns: readonly Column[], rowCount: number, options
       fields.set(field, first.index);
     else
       questions.push(
-        msg`[roster.severalColumns] The logins could come from several columns: ${listOf(found)}. Choose one (--${field}-column). If a row lists several members, put each in a separate row`,
+        msg`[roster.severalColumns] The logins could come from several columns: ${listOf(found)}. Choose the column of each field. If a row lists several members, put each in a separate row`,
       );
   }
   if (fields.size === 0 && questions.length === 0)
     questions.push(
-      msg`[roster.unknownColumns] It is not clear which column has the members. Choose the column of the login (--login-column) or of another field: ${listOf(columns)}`,
+      msg`[roster.unknownColumns] It is not clear which column has the members. Choose the column of the login or of another field: ${listOf(columns)}`,
     );
-  if (questions.length > 0) return { fields, questions, warnings: [] };
-  const isOrderKnown = hasHeader || [options['family-column'], options['given-column']].some(Boolean);
-  const warnings = [...(isOrderKnown ? [] : nameOrder(columns, fields)), ...unusedColumns(columns, fields)];
-  return { fields, questions, warnings };
-}
-
-/** Without a header, nothing tells `Ann,Lee` from `Lee, Ann`. */
-function nameOrder(columns: readonly Column[], fields: Columns): Text[] {
-  const of = (field: RosterField) => columns.filter(({ index }) => index === fields.get(field));
-  const [given, family] = [of('given'), of('family')];
-  if (!given[0] || !family[0] || family[0].values.some(writesFamilyFirst)) return [];
-  return [
-    msg`[roster.nameOrder] ${listOf(given)} is read as the given name, and ${listOf(family)} as the family name. If they are swapped, choose the columns (--family-column, --given-column)`,
-  ];
+  return { fields, questions, warnings: questions.length > 0 ? [] : unusedColumns(columns, fields) };
 }
 
 const isBefore = (a: RosterField, b: RosterField) => rosterFields.indexOf(a) < rosterFields.indexOf(b);
@@ -157,19 +143,11 @@ function fieldOfValues({ values }: Column, rowCount: number): RosterField | unde
 
 function candidatesByValue(columns: readonly Column[], rowCount: number): Candidates {
   const of = (field: RosterField) => columns.filter((column) => fieldOfValues(column, rowCount) === field);
-  const found = { login: of('login'), number: of('number'), email: of('email') };
   const spelled = of('name').filter(({ values }) => !values.every(isKana));
   const names = spelled.length > 0 ? spelled : of('name');
-  const [first, second] = names;
-  const isPart = ({ values }: Column) => !mostly(values, (cell) => cell.includes(' '));
-  // Otherwise the names may be those of several members.
-  const isOnePerson = Object.values(found).flat().length > 0 || (names.length === 2 && rowCount > 1);
-  if (!first || second?.index !== first.index + 1 || !isPart(first) || !isPart(second) || !isOnePerson)
-    return { ...found, name: names };
-  // Either way, the two parts are displayed in the order of the file.
-  return first.values.some(writesFamilyFirst)
-    ? { ...found, family: [first], given: [second] }
-    : { ...found, family: [second], given: [first] };
+  const found = { login: of('login'), number: of('number'), email: of('email') };
+  // Several columns of words can be the parts of a name in either order, or several members.
+  return names.length > 1 && Object.values(found).flat().length > 0 ? found : { ...found, name: names };
 }
 
 /** Names the columns that may hold further members, or better logins than the used columns give. */

@@ -38,7 +38,7 @@ export async function decodeRoster(
   if (!encoding || isGarbled)
     throw new RyokanError(
       'parameter',
-      msg`[roster.encoding] the file cannot be read as text. Choose its encoding (--roster-encoding), or in Excel, choose File > Save As and the file type 'CSV UTF-8'`,
+      msg`[roster.encoding] the file cannot be read as text. Choose its encoding, or in Excel, choose File > Save As and the file type 'CSV UTF-8'`,
     );
   if (!isGuessed) return { text };
   const words = wordsOf(text).filter((word) => /\P{ASCII}/u.test(word));
@@ -53,7 +53,7 @@ export async function decodeRoster(
   const name = encoding === 'shift_jis' ? 'Shift JIS' : 'Windows-1252';
   return {
     text,
-    warning: msg`[roster.guessedEncoding] The file is read as ${name}. If '${excerpt(example)}' or another name is misspelled, choose the encoding (--roster-encoding)`,
+    warning: msg`[roster.guessedEncoding] The file is read as ${name}. If '${excerpt(example)}' or another name is misspelled, choose the encoding`,
   };
 }
 
@@ -66,7 +66,7 @@ function assertSameReading(western: string, other: string, otherEncoding: string
   const at = first.findIndex((word, index) => word !== second[index]);
   throw new RyokanError(
     'parameter',
-    msg`[roster.whichEncoding] the encoding of the file is not clear: windows-1252 gives '${excerpt(first[at] ?? '')}', and ${otherEncoding} gives '${excerpt(second[at] ?? '')}'. Choose the encoding (--roster-encoding)`,
+    msg`[roster.whichEncoding] the encoding of the file is not clear: windows-1252 gives '${excerpt(first[at] ?? '')}', and ${otherEncoding} gives '${excerpt(second[at] ?? '')}'. Choose the encoding`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** Proposes the header of a roster by the headings that it knows, mostly in English and Japanese. */
 import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
-import { filledCells, isTitle, looksLikeEmail, looksLikeNumber, type Row } from './row.ts';
+import { filledCells, looksLikeEmail, type Row } from './row.ts';
 
 /**
  * `id` is a student number or a row counter. `userId` is a login or an internal number. `reading` is the name in
@@ -37,26 +37,34 @@ const headings: readonly (readonly [Heading, RegExp])[] = [
 
 const searchedRows = 20;
 
-export function headingOf(cell: string): Heading | undefined {
-  if (cell.length > 60) return undefined;
-  // The parts cover notes and translations, as in 'Name (required)' and '氏名 / Name'.
-  for (const part of [cell, ...cell.split(/[/([]|(?<=\P{ASCII}) (?=[A-Za-z])/u)]) {
-    const key = part.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
-    const found = headings.find(([, pattern]) => pattern.test(key));
-    if (found) return found[0];
-  }
-  return undefined;
-}
+/** These headings are also values in a member's row, such as a role or the name Kana, so they do not prove a header. */
+const alsoValues =
+  /^(?:student|member|participant|user|account|no|kana|かな|カナ|学生|生徒|受講[者生]|履修者|参加者|利用者|社員)$/;
+
+/** The parts cover notes and translations, as in 'Name (required)' and '氏名 / Name'. */
+const keysOf = (cell: string): string[] =>
+  (cell.length > 60 ? [] : [cell, ...cell.split(/[/([]|(?<=\P{ASCII}) (?=[A-Za-z])/u)]).map((part) =>
+    part.toLowerCase().replace(/[^\p{L}\p{N}]/gu, ''),
+  );
+
+const headingAmong = (keys: readonly string[]): Heading | undefined =>
+  keys.map((key) => headings.find(([, pattern]) => pattern.test(key))?.[0]).find(Boolean);
+
+export const headingOf = (cell: string): Heading | undefined => headingAmong(keysOf(cell));
+
+const provesHeader = (cell: string) => headingAmong(keysOf(cell).filter((key) => !alsoValues.test(key)));
 
 const countHeadings = ({ cells }: Row): number =>
-  cells.some(looksLikeEmail) ? 0 : new Set(cells.map(headingOf).filter(Boolean)).size;
+  cells.some(looksLikeEmail) || !cells.some(provesHeader)
+    ? 0
+    : new Set(cells.map(headingOf).filter(Boolean)).size;
 
-/** Returns the index of the last row of the header, or -1 if there is none. */
+/** Returns the index of the last row of the header, or -1 if there is none. Below the first row, one heading is not enough. */
 export function findHeader(rows: readonly Row[]): number {
   const [best] = rows
     .slice(0, searchedRows)
-    .map((row, at) => ({ row, at, count: countHeadings(row) }))
-    .filter(({ row, at, count }) => count > 1 || (count === 1 && startsTable(row, rows.slice(0, at))))
+    .map((row, at) => ({ at, count: countHeadings(row) }))
+    .filter(({ at, count }) => count > (at === 0 ? 0 : 1))
     .sort((a, b) => b.count - a.count);
   if (!best) return -1;
   // Merged cells spread a header over two rows, such as 氏名 above 姓 and 名.
@@ -71,13 +79,3 @@ export const headingsAt = (rows: readonly Row[], at: number): string[] =>
     const above = rows[at - 1]?.cells[column] ?? '';
     return cell || (headingOf(above) ? above : '');
   }) ?? [];
-
-/** A single known word can also be a member, such as the login 'student'. */
-function startsTable(row: Row, above: readonly Row[]): boolean {
-  if (row.cells.some((cell) => looksLikeNumber(cell) && !headingOf(cell))) return false;
-  const previous = above.at(-1);
-  if (!previous || previous.number < row.number - 1 || above.every(isTitle)) return true;
-  return (
-    filledCells(previous).length < filledCells(row).length || /\P{ASCII}|^[Nn]ame$/u.test(row.cells.join(''))
-  );
-}

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { type Columns, excerpt, type Row, writesFamilyFirst } from './row.ts';
+import { type Columns, excerpt, type Row, splitMailbox, writesFamilyFirst } from './row.ts';
 
 export interface RosterMember {
   /** The row in the spreadsheet, counted from 1. */
@@ -28,18 +28,25 @@ export function memberOf({ number: row, cells }: Row, columns: Columns): RosterM
   const value = (field: RosterField) => cells[columns.get(field) ?? -1] ?? '';
   const damage = [...columns.keys()].map((field) => damageOf(row, field, value(field))).find(Boolean);
   if (damage) return damage;
-  const name = displayName(value('name'), value('family'), value('given'));
+  const [account, mailbox, named] = [
+    splitMailbox(value('login')),
+    splitMailbox(value('email')),
+    splitMailbox(value('name')),
+  ];
+  const name =
+    displayName(named.name ?? value('name'), value('family'), value('given')) ||
+    (mailbox.name ?? account.name ?? '');
   if (name.length > maxNameLength)
     return msg`[roster.longName] Row ${row}: the name is longer than ${maxNameLength} characters. Shorten it`;
-  const email = value('email').replace(/^mailto:|^-$/i, '');
+  const email = mailbox.address.replace(/^-$/, '') || (named.name === undefined ? '' : named.address);
   if (email && (email.length > 254 || !emailPattern.test(email)))
     return msg`[roster.email] Row ${row}: '${excerpt(email)}' is not an email address. Correct it, or empty the cell`;
   // A Japanese input method types a hyphen as a long vowel mark or a minus sign. A number format can add decimals.
   const number = value('number')
     .replace(/[\p{Pd}ー−]/gu, '-')
     .replace(/^(\d+)\.00?$/, '$1');
-  const [, given = value('login'), realm] =
-    /^([^@]+)@(?:([A-Za-z][\w-]+)|[\w.-]+)$/.exec(value('login')) ?? [];
+  const [, given = account.address, realm] =
+    /^([^@]+)@(?:([A-Za-z][\w-]+)|[\w.-]+)$/.exec(account.address) ?? [];
   const sources = [
     ['login', given.toLowerCase().replaceAll("'", '')],
     ['number', number.toLowerCase().replaceAll(' ', '').replaceAll('/', '-')],
@@ -48,7 +55,7 @@ export function memberOf({ number: row, cells }: Row, columns: Columns): RosterM
   ] as const;
   const [loginSource, login] = sources.find(([, text]) => text) ?? [];
   if (!loginSource || !login)
-    return msg`[roster.noMember] Row ${row} has no name, student number, login or email address. Add one, or skip the row (--skip-rows)`;
+    return msg`[roster.noMember] Row ${row} has no name, student number, login or email address. Add one, or skip the row`;
   if (!loginPattern.test(login))
     return msg`[roster.login] Row ${row}: '${excerpt(given || number)}' cannot be a login. Use up to ${maxLoginLength} letters (a-z), digits, dots, hyphens and underscores, and start with a letter or digit`;
   return {
@@ -88,14 +95,32 @@ const toLogin = (text: string, separators: RegExp): string =>
     .slice(0, maxLoginLength)
     .replace(/(?<!\.)\.+$/, '');
 
-/**
- * Kanji have several readings, so a name that is not in Latin letters gets a hash. Stored classes recognize
- * their members by these logins: do not change the derivation.
- */
+/** The Latin letters that Unicode does not decompose. */
+const asciiSpellings: Readonly<Record<string, string>> = {
+  ß: 'ss',
+  æ: 'ae',
+  œ: 'oe',
+  þ: 'th',
+  ø: 'o',
+  ł: 'l',
+  đ: 'd',
+  ð: 'd',
+  ħ: 'h',
+  ı: 'i',
+};
+
+/** Stored classes recognize their members by these logins: do not change the derivation. */
 function loginOfName(name: string): string {
-  const plain = name.normalize('NFKD').replace(/[\u0300-\u036f'’]/g, '');
-  const readable = /^\p{ASCII}+$/u.test(plain) && toLogin(plain, /[^a-z\d-]+/g);
-  if (readable) return readable;
+  const plain = name
+    .normalize('NFKD')
+    .toLowerCase()
+    .replace(/[\u0300-\u036f'’]/g, '')
+    .replace(/\P{ASCII}/gu, (letter) => asciiSpellings[letter] ?? letter);
+  return (/^\p{ASCII}+$/u.test(plain) && toLogin(plain, /[^a-z\d-]+/g)) || hashedLogin(name);
+}
+
+/** Kanji have several readings, so a name that is not in Latin letters gets a hash. */
+export function hashedLogin(name: string): string {
   const key = name
     .normalize('NFKC')
     .toLowerCase()

@@ -1,15 +1,18 @@
-import { type RosterEncoding, rosterEncodings } from '@ryokan/api/schema/pools/roster.ts';
+import { type RosterEncoding, type RosterOptions, rosterEncodings } from '@ryokan/api/schema/pools/roster.ts';
 import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, it } from 'vitest';
 import { maxRosterBytes, maxRosterMembers, parseRoster } from './parse-roster.ts';
 
-const read = (file: string | Uint8Array, encoding?: RosterEncoding) =>
-  parseRoster(typeof file === 'string' ? Buffer.from(file) : file, { 'roster-encoding': encoding });
+const read = (file: string | Uint8Array, encoding?: RosterEncoding, options?: RosterOptions) =>
+  parseRoster(typeof file === 'string' ? Buffer.from(file) : file, {
+    'roster-encoding': encoding,
+    ...options,
+  });
 const errorsOf = async (file: string | Uint8Array, encoding?: RosterEncoding) =>
   (await read(file, encoding)).errors.map(({ row, message }) => [row, message.id]);
 
-async function membersOf(file: string | Uint8Array, encoding?: RosterEncoding): Promise<string[]> {
-  const { members, errors } = await read(file, encoding);
+async function membersOf(...args: Parameters<typeof read>): Promise<string[]> {
+  const { members, errors } = await read(...args);
   expect(errors.map(({ message }) => message.text)).toEqual([]);
   return members.map(({ login, name }) => `${login}=${name}`);
 }
@@ -33,19 +36,12 @@ describe('parseRoster', () => {
     },
   );
 
-  it('skips a row that has only such a word and a count', async () => {
-    const { errors, members } = await read(
-      Buffer.from('Name,Student ID\nAnn Lee,1001\nBob Ray,1002\nSum,2\n'),
-    );
-    expect([errors, members.length]).toEqual([[], 2]);
-  });
-
   it('reads a Japanese roster with a title, split names and full-width digits', async () => {
     const file = shiftJis(
       '2027年度 情報演習①,,,,,\r\n,,,,,\r\nNo.,学籍番号,姓,名,フリガナ,メールアドレス\r\n' +
         '1,００１２３,髙橋,太郎,ﾀｶﾊｼ ﾀﾛｳ,ｔａｒｏ＠example.jp\r\n,,,,,\r\n2,00124,山﨑,能子,ﾔﾏｻﾞｷ ﾖｼｺ,\r\n合計,2,,,,\r\n',
     );
-    const { members, errors, ignored } = await read(file);
+    const { members, errors, ignored } = await read(file, undefined, { 'skip-rows': '1,7' });
     expect([errors, ignored.map(({ row }) => row)]).toEqual([[], [1, 3, 7]]);
     expect(members).toEqual([
       {
@@ -68,19 +64,24 @@ describe('parseRoster', () => {
     ['Name\nLee, Ann\nKim, Bo', ['lee.ann=Lee, Ann', 'kim.bo=Kim, Bo']],
     ['Name, Email\n"Lee, Ann", "Ann+x@example.org"', ['ann.x=Lee, Ann']],
     ['Name,Email\n"Ann ""Jo"", Lee",a@example.org', ['a=Ann "Jo", Lee']],
-    ['Student ID,Username,Name\n1001,Ann@pve,Ann\n1002,,Bo', ['ann=Ann', '1002=Bo']],
+    ['Student ID,Username,Name\n1001,Ann@pve,Ann', ['ann=Ann']],
     ['氏名（カナ）,氏名（漢字）,学籍番号 / Student ID\nヤマダ,山田,AB１２ー3', ['ab12-3=山田']],
-    ['学籍番号,氏名,\n,姓,名\n0012,山田,太郎', ['0012=山田 太郎']],
     ['番号,氏名\n1,Ann\n2,Bo', ['ann=Ann', 'bo=Bo']],
-    ['番号,氏名\n="0001",Ann\n番号,氏名\n\'0002,Bo', ['0001=Ann', '0002=Bo']],
+    ['番号,氏名\n="0001",Ann\n\'0002,Bo', ['0001=Ann', '0002=Bo']],
     ['ID,Name\n1001.0,Ann', ['1001=Ann']],
     ['login:name\nann:Ann Lee', ['ann=Ann Lee']],
-    ['ann\nstudent\nbo', ['ann=', 'student=', 'bo=']],
-    ['Linux 101\nAnn Lee\nBo Kim', ['ann.lee=Ann Lee', 'bo.kim=Bo Kim']],
-    ['情報\n\n1;s001;山田;太郎\n2;s002;佐藤;花子', ['s001=山田 太郎', 's002=佐藤 花子']],
-    ['Ann Lee\nBo Kim,bo@example.org\nCy Ito,cy@example.org', ['ann.lee=Ann Lee', 'bo=Bo Kim', 'cy=Cy Ito']],
+    ['Name\nÄnne Groß\nŁukasz Sørensen', ['anne.gross=Änne Groß', 'lukasz.sorensen=Łukasz Sørensen']],
+    ['userPrincipalName\na_lee_example.org#EXT#@school.onmicrosoft.com', ['a_lee=']],
+    ['Email\nann_example.org#EXT#@school.onmicrosoft.com', ['ann=']],
+    ['Ann Lee <ann@example.org>\n"Kim, Bo" <bo@example.org>', ['ann=Ann Lee', 'bo=Kim, Bo']],
+    ['Name\nAnn Lee <ann@example.org>', ['ann=Ann Lee']],
     ['login,name\nann,\ufa19田', ['ann=\ufa19田']],
   ])('reads %j', async (file, members) => expect(await membersOf(file)).toEqual(members));
+
+  it('reads a header whose merged cells span two rows', async () => {
+    const file = '学籍番号,氏名,\n,姓,名\n0012,山田,太郎';
+    expect(await membersOf(file, undefined, { 'skip-rows': '1' })).toEqual(['0012=山田 太郎']);
+  });
 
   it('distinguishes Windows-1252 from Shift JIS', async () => {
     expect(await membersOf(Buffer.from('Name\nRenée Müller\nAnn O\x92Neil', 'latin1'))).toEqual([
@@ -96,7 +97,7 @@ describe('parseRoster', () => {
   it('asks for the encoding of a file that is too short to detect it, and then uses it', async () => {
     const file = shiftJis('ann,林\nbo,ﾔﾏﾀﾞ ﾀﾛｳ');
     expect(await errorsOf(file)).toEqual([[undefined, 'roster.encoding']]);
-    expect(await membersOf(file, 'shift_jis')).toEqual(['ann=林', 'bo=ヤマダ タロウ']);
+    expect(await membersOf(file, 'shift_jis', { 'header-row': 0 })).toEqual(['ann=林', 'bo=ヤマダ タロウ']);
     expect(await errorsOf(file, 'utf-8')).toEqual([[undefined, 'roster.encoding']]);
   });
 
@@ -112,7 +113,9 @@ describe('parseRoster', () => {
     'shows the spelling of %s in a warning or a question',
     async (name) => {
       for (const start of ['', 'login;name\ns1;']) {
-        const { members, errors, warnings } = await read(Buffer.from(start + name, 'latin1'));
+        const { members, errors, warnings } = await read(Buffer.from(start + name, 'latin1'), undefined, {
+          'header-row': start ? 1 : 0,
+        });
         expect(members.map((member) => member.name)).toEqual(errors.length > 0 ? [] : [name]);
         const [problem] = [...errors, ...warnings];
         expect(problem?.message.text).toMatch(new RegExp(`1252.* '(${name.replace(' ', '|')})'`));
@@ -134,7 +137,7 @@ describe('parseRoster', () => {
   );
 
   it('derives the same login from a Japanese name however the file spells and orders it', async () => {
-    for (const file of ['山田太郎', '氏名\n佐藤 花子\n山田　太郎', '名,姓\n太郎,山田'])
+    for (const file of ['氏名\n山田太郎', '氏名\n佐藤 花子\n山田　太郎', '名,姓\n太郎,山田'])
       expect((await read(file)).members.at(-1)?.login).toBe('uzj37ct3');
   });
 
@@ -173,7 +176,7 @@ describe('parseRoster', () => {
     ['an unclosed quote', 'Name,Email\nAnn,\n"Bo,\nCy,', 3, 'quote'],
     ['two stray quotes', 'Name,Email\n"Ann,\nBo,\n"Cy,', 2, 'quote'],
     ['two lists side by side', 'No,氏名,No,氏名\n1,山田,2,佐藤', undefined, 'severalColumns'],
-    ['namesakes', '山田 太郎\n山田太郎', 2, 'duplicate'],
+    ['namesakes', '氏名\n山田 太郎\n山田 太郎', 3, 'duplicate'],
     ['too many bytes', new Uint8Array(maxRosterBytes + 1), undefined, 'tooLarge'],
     ['too many members', 'ann\n'.repeat(maxRosterMembers + 1), undefined, 'tooManyMembers'],
     ['too many rows', `${'\n'.repeat(20_000)}ann`, undefined, 'tooManyRows'],
@@ -206,9 +209,10 @@ describe('parseRoster with generated files', () => {
     ];
     const rows = pick([[], [['1年A組 名簿']], [['Linux, spring; room 4'], []]]).slice();
     rows.push([pick(['学籍番号', 'Student ID']), pick(['氏　名', 'Full name']), pick(['備考', 'Notes'])]);
+    const titles = rows.length > 1 ? { 'skip-rows': '1' } : {};
     const members = Array.from({ length: 1 + Math.floor(random() * 8) }, (_, at) => {
       if (random() < 0.2) rows.push(pick([[], ['', '', '']]));
-      const name = pick(['山田 太郎', 'ソ 表子', '髙﨑 ポー', 'Lee, Ann', 'Bo "B" Kim', 'A; B|C']);
+      const name = pick(['山田 太郎', 'ソ 表子', '髙﨑 ポー', 'Lee, Ann', 'Bo "B" Kim', 'A. B-C']);
       rows.push([`00${at}7`, name.replace(' ', pick([' ', '　', '\n'])), pick(['', '再履修\r\n"要, 確認"'])]);
       return { row: rows.length, login: `00${at}7`, name };
     });
@@ -216,13 +220,16 @@ describe('parseRoster with generated files', () => {
       quotesAll || cell.includes(separator) || /["\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
     const lines = rows.map((cells) => cells.map(quote).join(separator));
     if (random() < 0.2) lines.unshift(`sep=${separator}`);
-    return { members, text: lines.join(newline) + pick(['', newline]) };
+    return { members, titles, text: lines.join(newline) + pick(['', newline]) };
   }
 
   it('reads the same members in every encoding and layout', async () => {
     for (let round = 0; round < 100; round++) {
-      const { members, text } = generate();
-      expect(await read(pick(encoders)(text)), JSON.stringify(text)).toMatchObject({ members, errors: [] });
+      const { members, titles, text } = generate();
+      expect(await read(pick(encoders)(text), undefined, titles), JSON.stringify(text)).toMatchObject({
+        members,
+        errors: [],
+      });
     }
   });
 

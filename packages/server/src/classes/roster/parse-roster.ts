@@ -1,6 +1,6 @@
 /**
- * Reads the members of a class from a roster file. Each row that is not blank ends up as a member, as an ignored
- * row or as an error. Where the options are silent and the file is not clear, an error asks for the option.
+ * Reads the members of a class from a roster file. Each row that is not blank is the header, a member, a row that the
+ * user has dropped, or an error. Where the options are silent and the file is not clear, an error asks for the option.
  */
 
 import type { RosterField } from '@ryokan/api/display/roster-columns.ts';
@@ -10,18 +10,8 @@ import { msg, Text } from '@ryokan/api/text.ts';
 import { columnsOf, mapColumns } from './columns.ts';
 import { findHeader, headingsAt } from './header.ts';
 import { memberOf, type RosterMember } from './member.ts';
-import {
-  countTitleRows,
-  doubtfulAmong,
-  headerDoubt,
-  headerWarning,
-  hiddenRowsWarning,
-  isRemark,
-  listDoubt,
-  severalDoubt,
-  usualSource,
-} from './non-members.ts';
-import { type Columns, excerpt, filledCells, type Row, rowText, withoutTextMarks } from './row.ts';
+import { questionsFor, type Table } from './questions.ts';
+import { excerpt, type Row, rowText, withoutTextMarks } from './row.ts';
 import { readSheets, type Sheet } from './sheets.ts';
 
 export type { RosterMember };
@@ -54,7 +44,7 @@ export interface Roster {
   readonly members: readonly RosterMember[];
   readonly errors: readonly RosterProblem[];
   readonly warnings: readonly RosterProblem[];
-  /** Titles, the header, totals and skipped rows. A preview shows them, so that no row is dropped unnoticed. */
+  /** The header, and the rows that the user has dropped: by skipping them, or by choosing a header below them. */
   readonly ignored: readonly { readonly row: number; readonly text: string }[];
   /** Undefined if the file cannot be split into rows. */
   readonly layout?: RosterLayout;
@@ -87,9 +77,7 @@ export function rosterOfSheets(sheets: readonly Sheet[], options: RosterOptions)
   const [sheet, ...others] = sheets.filter(({ name }) => chosen === undefined || name === chosen);
   if (names.length > 0 && (!sheet || others.length > 0))
     return {
-      ...refused(
-        msg`[roster.chooseSheet] Choose the sheet that lists the members (--roster-sheet): ${names.join(', ')}`,
-      ),
+      ...refused(msg`[roster.chooseSheet] Choose the sheet that lists the members: ${names.join(', ')}`),
       layout: { sheets: names, 'header-row': 0, columns: [], fields: {}, rows: [] },
     };
   const { name, rows = [], warning } = sheet ?? sheets[0] ?? {};
@@ -112,17 +100,14 @@ function readSheet(rows: readonly Row[], options: RosterOptions): Roster & { lay
   const headerRow = options['header-row'] ?? rows[findHeader(rows)]?.number ?? 0;
   const headerIndex = rows.findIndex(({ number }) => number === headerRow);
   const headings = headingsAt(rows, headerIndex);
-  const start = headerIndex < 0 ? countTitleRows(rows) : headerIndex + 1;
-  const headerText = headings.filter(Boolean).join();
-  const isProposed = (row: Row, at: number) =>
-    at >= start && !isRemark(row) && filledCells(row).join() !== headerText;
-  const body = rows.filter(
-    (row, at) => at !== headerIndex && !isSkipped(row) && (isKept(row) || isProposed(row, at)),
-  );
+  const isHeaderChosen = options['header-row'] !== undefined;
+  const isDropped = (row: Row) =>
+    row.number === headerRow || isSkipped(row) || (isHeaderChosen && row.number < headerRow && !isKept(row));
+  const remaining = rows.filter((row) => !isDropped(row));
+  const body = remaining.filter((row) => row.number > headerRow || isKept(row));
   const columns = columnsOf(headings, body);
   const { fields, questions, warnings } = mapColumns(columns, body.length, options);
   const listed = (row: Row) => ({ row: row.number, text: rowText(row) });
-  const used = new Set(body);
   const layout = {
     sheets: [],
     'header-row': headerRow,
@@ -134,21 +119,14 @@ function readSheet(rows: readonly Row[], options: RosterOptions): Roster & { lay
     fields: Object.fromEntries([...fields].map(([field, index]) => [field, index + 1])),
     rows: rows.map(listed),
   };
-  const shown = { layout, ignored: rows.filter((row) => !used.has(row)).map(listed) };
+  const shown = { layout, ignored: rows.filter(isDropped).map(listed) };
   const problem =
     headerRow > 0 && headerIndex < 0
       ? msg`[roster.noHeaderRow] Row ${headerRow} is blank, so it cannot be the header. Choose another row, or 0 for none`
       : (sizeProblem(body) ?? questions[0]);
   if (problem) return { ...refused(problem), ...shown };
-  const read = readBody(body, { fields, headings, options, isKept });
-  const mayLackHeader = headerRow === 0 && options['header-row'] === undefined;
-  const isFirstUnconfirmed = read.members[0]?.row === body[0]?.number && !body.slice(0, 1).some(isKept);
-  const notes = [
-    ...warnings,
-    mayLackHeader && isFirstUnconfirmed ? headerWarning(body) : undefined,
-    hiddenRowsWarning(rows.filter((row) => !used.has(row) && !isSkipped(row))),
-  ].flatMap((message) => (message ? { message } : []));
-  return { ...read, ...shown, warnings: [...notes, ...read.warnings] };
+  const read = readRows(remaining, { body, fields, headings, isHeaderChosen }, headerRow, isKept);
+  return { ...read, ...shown, warnings: warnings.map((message) => ({ message })) };
 }
 
 function sizeProblem({ length }: readonly Row[]): Text | undefined {
@@ -158,51 +136,27 @@ function sizeProblem({ length }: readonly Row[]): Text | undefined {
   return msg`[roster.tooManyMembers] The file lists more than ${maxRosterMembers} members. Split it into several classes`;
 }
 
-interface Reading {
-  readonly fields: Columns;
-  /** Empty if there is no header. */
-  readonly headings: readonly string[];
-  readonly options: RosterOptions;
-  isKept(row: Row): boolean;
-}
-
-function readBody(body: readonly Row[], { fields, headings, options, isKept }: Reading) {
-  const read = body.map((row) => ({ row, result: memberOf(row, fields) }));
-  const valid = read.flatMap(({ result }) => (result instanceof Text ? [] : result));
-  const isDoubtful = doubtfulAmong(body, valid, fields, options);
-  const mayLackHeader = headings.length === 0 && options['header-row'] === undefined;
-  const doubtOf = (row: Row, result: RosterMember | Text): Text | undefined => {
-    if (headings.length > 0 && row.cells.slice(headings.length).some(Boolean))
-      return msg`[roster.extraCells] Row ${row.number} has more cells than the header. Put quotation marks around a value that contains the separator`;
-    const asHeader = mayLackHeader && row === body[0] ? headerDoubt(body, fields) : undefined;
-    if (asHeader || result instanceof Text) return asHeader;
-    if (!isDoubtful(row, result))
-      return (
-        listDoubt(result) ??
-        (headings.length === 0 && options['name-column'] === undefined ? severalDoubt(result) : undefined)
-      );
-    return msg`[roster.maybeNoMember] Row ${row.number} may not be a member: ${rowText(row)}. Skip it (--skip-rows), or keep it with the login '${result.login}' (--keep-rows)`;
-  };
+/** Turns each row into either a member or an error. */
+function readRows(rows: readonly Row[], table: Table, headerRow: number, isKept: (row: Row) => boolean) {
+  const questionAbout = questionsFor(table);
   const members = new Map<string, RosterMember>();
   const errors: RosterProblem[] = [];
-  for (const { row, result } of read) {
-    const outcome = (isKept(row) ? undefined : doubtOf(row, result)) ?? result;
-    const earlier = outcome instanceof Text ? undefined : members.get(outcome.login);
-    if (outcome instanceof Text)
-      errors.push({ row: row.number, message: outcome, isQuestion: !(result instanceof Text) });
-    else if (earlier) errors.push({ row: row.number, message: duplicateText(outcome, earlier) });
-    else members.set(outcome.login, outcome);
+  for (const row of rows) {
+    const member = memberOf(row, table.fields);
+    const isValid = !(member instanceof Text);
+    const question =
+      row.number < headerRow
+        ? msg`[roster.aboveHeader] Row ${row.number} is above the header in row ${headerRow}: ${rowText(row)}. Skip it if it is not a member`
+        : questionAbout(row, member);
+    const earlier = isValid && members.get(member.login);
+    if (question && !isKept(row)) errors.push({ row: row.number, message: question, isQuestion: isValid });
+    else if (!isValid) errors.push({ row: row.number, message: member });
+    else if (earlier) errors.push({ row: row.number, message: duplicateText(member, earlier) });
+    else members.set(member.login, member);
   }
-  const usual = usualSource(valid);
-  const warnings = [...members.values()]
-    .filter(({ loginSource }) => usual !== undefined && loginSource !== usual)
-    .map(({ row, login }) => ({
-      row,
-      message: msg`[roster.otherSource] Row ${row} gets its login '${login}' from another column than most rows. Check that it is a member`,
-    }));
-  return { members: [...members.values()], errors, warnings };
+  return { members: [...members.values()], errors };
 }
 
 /** A suffix would depend on the order of the rows, and could give one member the guests of the other. */
 const duplicateText = ({ row, login }: RosterMember, earlier: RosterMember): Text =>
-  msg`[roster.duplicate] Row ${row} has the same login '${login}' as row ${earlier.row}. Skip one of the rows (--skip-rows), or choose a column of logins that tells them apart (--login-column)`;
+  msg`[roster.duplicate] Row ${row} has the same login '${login}' as row ${earlier.row}. Skip one of the rows, or choose a column of logins that tells them apart`;

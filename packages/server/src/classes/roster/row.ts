@@ -30,7 +30,7 @@ export function cleanCell(cell: string): string {
 export const cleanRows = (rows: readonly Row[]): Row[] =>
   rows.map((row) => ({ ...row, cells: row.cells.map(cleanCell) })).filter(({ cells }) => cells.some(Boolean));
 
-/** Brightspace ends each row with a cell `#`, and keeps IDs text with a leading `#`, which otherwise starts a comment. */
+/** Brightspace ends each row with a cell `#`, and keeps IDs text with a leading `#`. */
 export function withoutTextMarks(rows: readonly Row[]): Row[] {
   const marksAll = rows.length > 1 && rows.slice(1).every(({ cells }) => /^#[a-z\d]/i.test(cells[0] ?? ''));
   return rows.map((row) =>
@@ -50,7 +50,20 @@ export const mostly = <Item>(items: readonly Item[], test: (item: Item) => boole
 
 export const filledCells = ({ cells }: Row): string[] => cells.filter(Boolean);
 
-export const looksLikeEmail = (cell: string): boolean => /^[^\s@]+@[^\s@.]+\.[^\s@]+$/.test(cell);
+/**
+ * Splits `Ann Lee <ann@example.org>`. Any other cell is returned as `address`. Entra writes the address of a guest user
+ * as `ann_example.org#EXT#@school.onmicrosoft.com`.
+ */
+export function splitMailbox(cell: string): { name?: string; address: string } {
+  const [, name, address = cell] = /^([^<>@]*)<([^<>]+)>$/.exec(cell) ?? [];
+  return {
+    name: name?.trim().replace(/^"(.*)"$/, '$1'),
+    address: address.replace(/^mailto:/i, '').replace(/^([^\s@]+)_([^\s@_]+)#EXT#@[\w.-]+$/i, '$1@$2'),
+  };
+}
+
+export const looksLikeEmail = (cell: string): boolean =>
+  /^[^\s@]+@[^\s@.]+\.[^\s@]+$/.test(splitMailbox(cell).address);
 
 export const looksLikeNumber = (cell: string): boolean => /^[A-Za-z-]{0,4}\d[\w-]*$/.test(cell);
 
@@ -63,9 +76,3 @@ export const writesFamilyFirst = (name: string): boolean =>
 /** Short numbers count the rows or the seats. They change when a member joins, so they identify no one. */
 export const isRowCounter = (values: readonly string[]): boolean =>
   values.every((value) => /^\d{0,3}\.?$/.test(value));
-
-export const isTitle = (row: Row): boolean =>
-  filledCells(row).length === 1 &&
-  /名簿|一覧|リスト|クラス|年度|演習|講座|\d ?[年組]|\b(?:roster|class|course|list|students|members|group|section|team)(?: |$)| \d+(?: |$)|: /i.test(
-    filledCells(row).join(),
-  );

@@ -13,7 +13,7 @@ export const classes = {
   'classes.column.name': 'Full name',
   'classes.column.number': 'Student number',
   'classes.columnsHelp':
-    'Check the column of each field. The first of login, student number, email address and name gives a member her login.',
+    'Check the column of each field. The first of login, student number, email address and name that has a column gives the logins.',
   'classes.consoleOf': 'Console of {{guest}}',
   'classes.container': 'Create containers instead of VMs',
   'classes.cores': 'Cores per guest',
@@ -88,6 +88,7 @@ export const classes = {
   'classes.shutdownAll': 'Shut down all',
   'classes.shutdownBody': 'A guest that does not shut down in time is stopped.',
   'classes.skipRow': 'Skip this row',
+  'classes.skipRows': 'Skip these {{rows}} rows',
   'classes.source': 'Members from',
   'classes.start': 'Start',
   'classes.startAll': 'Start all',

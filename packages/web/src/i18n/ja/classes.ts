@@ -13,7 +13,7 @@ export const classes = {
   'classes.column.name': '氏名',
   'classes.column.number': '学籍番号',
   'classes.columnsHelp':
-    '各項目の列を確認してください。ログイン名、学籍番号、メールアドレス、氏名のうち、最初に見つかった値がログイン名になります。',
+    '各項目の列を確認してください。ログイン名、学籍番号、メールアドレス、氏名のうち、列が選択されている最初の項目がログイン名になります。',
   'classes.consoleOf': '{{guest}} のコンソール',
   'classes.container': 'VM の代わりにコンテナを作成する',
   'classes.cores': 'ゲストのコア数',
@@ -89,6 +89,7 @@ export const classes = {
   'classes.shutdownAll': 'すべてシャットダウン',
   'classes.shutdownBody': '時間内にシャットダウンしないゲストは強制停止します。',
   'classes.skipRow': 'この行を除外',
+  'classes.skipRows': 'これら {{rows}} 行を除外',
   'classes.source': 'メンバーの指定方法',
   'classes.start': '起動',
   'classes.startAll': 'すべて起動',

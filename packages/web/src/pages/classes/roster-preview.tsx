@@ -137,6 +137,8 @@ function withRow(options: RosterOptions, row: number, isMember: boolean): Roster
 function Problems({ preview: { errors, warnings }, options, isOutdated, onChange }: Props) {
   const t = useT();
   if (errors.length + warnings.length === 0) return null;
+  const rows = errors.flatMap(({ row }) => row ?? []);
+  const skipAll = () => onChange(rows.reduce((chosen, row) => withRow(chosen, row, false), options));
   return (
     <section
       className="ry-class-list ry-class-problems"
@@ -164,6 +166,11 @@ function Problems({ preview: { errors, warnings }, options, isOutdated, onChange
           <li key={warning.message}>{problemText(warning)}</li>
         ))}
       </ul>
+      {rows.length > 1 ? (
+        <Button variant="link" isInline onClick={skipAll}>
+          {t('classes.skipRows', { rows: String(rows.length) })}
+        </Button>
+      ) : null}
     </section>
   );
 }
