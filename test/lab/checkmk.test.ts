@@ -136,7 +136,7 @@ describe.skipIf(!parser)(`Checkmk's parser${parser ? '' : ' (CHECKMK_PARSER is n
     await admin.call('DELETE', `${node.path}/tasks/${task?.upid}`);
     await backup;
     gate.open();
-    expect((await lastBackups())[vm]).toHaveProperty('error');
+    expect((await lastBackups())[vm]).toHaveProperty('error', 'the backup was cancelled');
     expect((await backUp({ vmid: vm, storage: 'store' }))[vm]).not.toHaveProperty('error');
   });
 });

@@ -110,7 +110,10 @@ test('fails a second backup with lockwait=0, and cleans up when the first backup
   const second = await admin.waitForTask(await begin({ lockwait: 0 }));
   expect(second.exitstatus).toMatch(/can't lock 'vzdump'.*held by UPID/);
   await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
-  expect((await admin.waitForTask(upid)).exitstatus).toBe('interrupted by signal');
+  const { exitstatus, log } = await admin.waitForTask(upid);
+  expect(exitstatus).toBe('interrupted by signal');
+  expect(log).toContain('ERROR: Backup of VM 420 failed - the backup was cancelled');
+  expect(log).toContain('ERROR: Backup job was cancelled');
   await expectUnharmed();
 });
 

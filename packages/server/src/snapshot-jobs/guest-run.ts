@@ -100,6 +100,7 @@ export class GuestRun {
       task,
     );
     this.hasSnapshot = true;
+    task.recordResult?.('snapshot', vmid, 'succeeded');
   }
 
   private async remove(name: string): Promise<void> {

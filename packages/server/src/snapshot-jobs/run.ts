@@ -44,6 +44,7 @@ export async function runSnapshotJob(
         msg`[snapshot.pruneDeferred] guest ${vmid} keeps its old snapshots until the next run: ${reason}`,
       );
     failures++;
+    task.recordResult?.('snapshot', vmid, 'failed');
     task.warn(msg`[snapshot.skipped] guest ${vmid} got no snapshot: ${reason}`);
   };
   const advance = async (run: GuestRun) => {

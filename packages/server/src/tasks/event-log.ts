@@ -1,10 +1,10 @@
-/** The HA decisions, cluster events and backup results of this node, for the timeline. They are stored in a ring buffer in node.db. */
+/** The HA decisions, cluster events and job results of this node, for the timeline. They are stored in a ring buffer in node.db. */
 import type { SqliteDatabase, SqlValue } from '../host/sqlite.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 
 export interface NewEvent {
-  /** A `backup` event is the result for one guest, and has failed if its severity is `error`. */
-  readonly kind: 'ha' | 'cluster' | 'backup';
+  /** A `backup` or `snapshot` event is a job's result for one guest, and has failed if its severity is `error`. */
+  readonly kind: 'ha' | 'cluster' | 'backup' | 'snapshot';
   readonly severity: 'info' | 'warning' | 'error';
   readonly text: string;
   /** VMIDs of the guests that the text names. */
@@ -20,7 +20,7 @@ export interface RecordedEvent extends NewEvent {
 export interface EventFilter {
   readonly fromMs: number;
   readonly before: Pick<RecordedEvent, 'time' | 'seq'>;
-  readonly kind: string | undefined;
+  readonly kinds: readonly string[] | undefined;
   readonly vmid: number | undefined;
   readonly limit: number;
 }
@@ -40,7 +40,7 @@ function prepareStatements(db: SqliteDatabase) {
     trim: db.prepare(`DELETE FROM events WHERE seq <= (SELECT max(seq) FROM events) - ${maxEvents}`),
     list: db.prepare<SqlValue[], Row>(
       `SELECT seq, time, kind, severity, text, guests FROM events
-       WHERE time >= ?1 AND (time, seq) < (?2, ?3) AND (?4 IS NULL OR kind = ?4) AND instr(guests, ?5) > 0
+       WHERE time >= ?1 AND (time, seq) < (?2, ?3) AND (?4 IS NULL OR instr(?4, kind) > 0) AND instr(guests, ?5) > 0
        ORDER BY time DESC, seq DESC LIMIT ?6`,
     ),
   };
@@ -69,9 +69,16 @@ export class EventLog {
   }
 
   /** Returns the matching events, newest first. */
-  list({ fromMs, before, kind, vmid, limit }: EventFilter): RecordedEvent[] {
+  list({ fromMs, before, kinds, vmid, limit }: EventFilter): RecordedEvent[] {
     return this.statements.list
-      .all(fromMs, before.time, before.seq, kind ?? null, vmid === undefined ? ' ' : ` ${vmid} `, limit)
+      .all(
+        fromMs,
+        before.time,
+        before.seq,
+        kinds?.join() ?? null,
+        vmid === undefined ? ' ' : ` ${vmid} `,
+        limit,
+      )
       .map(([seq, time, rowKind, severity, text, guests]) => ({
         seq,
         time,

@@ -68,9 +68,9 @@ export async function runTask(
     },
     // A full disk must not fail the task that frees it.
     concerns: guarded('recording the guests of a task', (vmids) => db.addTaskGuests(upid, vmids)),
-    recordBackup: (vmid, result) =>
+    recordResult: (kind, vmid, result) =>
       db.events.add({
-        kind: 'backup',
+        kind,
         severity: result === 'failed' ? 'error' : 'info',
         text: result,
         guests: [vmid],

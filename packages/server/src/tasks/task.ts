@@ -14,8 +14,8 @@ export interface TaskContext {
   readonly warn: (line: AnyText) => void;
   /** Lists the task in the activity of these guests. Taking the lock of a guest does so too. */
   readonly concerns?: (vmids: readonly number[]) => void;
-  /** Tells the users of a guest the result of its backup. They may not read the task, which names other guests. */
-  readonly recordBackup?: (vmid: number, result: 'succeeded' | 'failed') => void;
+  /** Tells the users of a guest what a job did for it. They may not read the task, which names other guests. */
+  readonly recordResult?: (kind: 'backup' | 'snapshot', vmid: number, result: 'succeeded' | 'failed') => void;
   /** Reports progress from 0 to 1. It is shown live and not stored. */
   progress(fraction: number, note?: AnyText): void;
   /**

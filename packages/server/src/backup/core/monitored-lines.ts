@@ -4,6 +4,7 @@
  * whole log if a guest starts before the previous one has finished or failed.
  */
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
+import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 
 /** Formats a time as `2026-01-31 23:59:59` in the node's time zone. */
@@ -19,6 +20,10 @@ export const finishLines = (vmid: number, begin: Date, end = new Date()): Text[]
   msg`[backup.guestDone] Finished Backup of ${'VM'} ${vmid} (${duration(end.getTime() - begin.getTime())})`,
   msg`[backup.finishedAt] Backup finished at ${logTime(end)}`,
 ];
+
+/** After a cancellation, the error only says how a program or a request was interrupted. */
+export const failureReason = (error: unknown, signal: AbortSignal): AnyText =>
+  signal.aborted ? msg`[backup.cancelled] the backup was cancelled` : textOf(error);
 
 /** Unlike the other lines, these include their level. */
 export const failureLines = (vmid: number, reason: AnyText): Text[] => [

@@ -3,7 +3,7 @@
  * older backups.
  */
 
-import { messageOf, textOf } from '@ryokan/api/errors.ts';
+import { textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,7 +16,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { disksLeftOut } from '../check/covered-disks.ts';
 import { type GuestResult, leftOutText } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
-import { finishLines, startLines } from '../core/monitored-lines.ts';
+import { failureReason, finishLines, startLines } from '../core/monitored-lines.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { WriteRequest } from '../core/strategy.ts';
 import { assertEncryptable } from '../keep/encryption.ts';
@@ -81,7 +81,7 @@ export async function backupGuest(
       await pause.end();
     }
   } catch (error) {
-    own.line('ERROR', `Backup of VM ${vmid} failed - ${messageOf(error)}`);
+    own.line('ERROR', `Backup of VM ${vmid} failed - ${failureReason(error, task.signal)}`);
     // A failed backup has no log next to the archives, because retention would never remove it.
     const failed = { ...facts, log: own.path };
     await hook('backup-abort', failed).catch(warnOfFailure);

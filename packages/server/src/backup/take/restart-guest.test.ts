@@ -112,3 +112,17 @@ test('gives no running share to a guest that was stopped', async () => {
   holdRunningShare(servicesOf('reboot'), 100);
   await expect(reserveStart(servicesOf('reboot'), 100)).rejects.toThrow('running guests');
 });
+
+test('logs that it waits for the shutdown before the guest has shut down', async () => {
+  const { servicesOf } = await setUp();
+  const lines: string[] = [];
+  const task = testTask({ log: (line) => void lines.push(String(line)) });
+  const hooks = { beforePause: async () => {} };
+  const pause = guestPause(servicesOf('backup'), partial({ type: 'lxc', vmid: 100 }), partial(hooks), task);
+  await pause.shutDown(partial({ shutdown: async () => void lines.push('shutdown') }), 600);
+  expect(lines).toEqual([
+    expect.stringContaining('up to 600 seconds'),
+    'shutdown',
+    'the guest has shut down',
+  ]);
+});

@@ -59,7 +59,11 @@ export function guestPause(
       releaseShare = holdRunningShare(services, vmid, { wasRunning: true });
       task.undo(restartAfterBackupUndo, { vmid });
       isShutDown = true;
+      task.log(
+        msg`[backup.shuttingDown] shutting down the guest, and waiting up to ${timeoutSeconds} seconds for it`,
+      );
       await guest.shutdown({ timeout: timeoutSeconds });
+      task.log(msg`[backup.shutDown] the guest has shut down`);
     },
     async end() {
       const mustRestart = isShutDown;

@@ -12,7 +12,7 @@ import { assertTestsPassed, testBackups, testNewest } from '../check/run-tests.t
 import { withGuestJob } from '../core/guest-job.ts';
 import type { GuestResult } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
-import { failureLines } from '../core/monitored-lines.ts';
+import { failureLines, failureReason } from '../core/monitored-lines.ts';
 import { readNodeDefaults } from '../core/node-defaults.ts';
 import { defaultOptions } from '../core/options.ts';
 import { planRun, type RunPlan } from '../core/run-plan.ts';
@@ -54,11 +54,13 @@ export async function runBackup(
     if (options['job-id'] !== undefined) due = dueBackups(options, permitted);
     await performRun(services, options, selected, outcome, { ...task, warn });
   } catch (error) {
-    outcome.problem = textOf(error);
+    const problem = failureReason(error, task.signal);
+    outcome.problem = problem;
+    if (task.signal.aborted) task.log(msg`[backup.jobCancelled] ERROR: Backup job was cancelled`);
     // The backup of a guest that was handed to another node is recorded there.
     const isOpen = (vmid: number) =>
       !outcome.results.some((result) => result.vmid === vmid && (result.node ?? result.volid));
-    if (due) await recordFailedRun(services, { ...due, vmids: due.vmids.filter(isOpen) }, textOf(error));
+    if (due) await recordFailedRun(services, { ...due, vmids: due.vmids.filter(isOpen) }, problem);
     throw error;
   } finally {
     await reportRun(services, options, outcome, task.upid).catch((error: unknown) =>
@@ -196,7 +198,7 @@ async function backUpGuests(
       results.push(result);
       // Commit the finished backup, so that a later failure does not roll it back.
       task.keep();
-      task.recordBackup?.(vmid, 'succeeded');
+      task.recordResult?.('backup', vmid, 'succeeded');
       await destination.record?.(result, task);
     } catch (error) {
       await task.rollBack();
@@ -211,10 +213,10 @@ async function backUpGuests(
         );
         continue;
       }
-      const result = { vmid, duration: duration(), problem: textOf(error) };
+      const result = { vmid, duration: duration(), problem: failureReason(error, task.signal) };
       results.push(result);
       logFailure(vmid, result.problem);
-      task.recordBackup?.(vmid, 'failed');
+      task.recordResult?.('backup', vmid, 'failed');
       if (task.signal.aborted) throw error;
       await destination.record?.(result, task);
       failures.push({ guest: label, reason: result.problem });

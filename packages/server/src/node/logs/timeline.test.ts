@@ -193,10 +193,10 @@ test('lists the replication runs of the guest that failed or had warnings', asyn
   expect(await texts(owner, { vmid: 100 })).toEqual([]);
 });
 
-test('shows the user of a guest its backup results, and nothing else of the job', async () => {
-  const addResult = (vmid: number, severity: 'info' | 'error') => {
+test('shows the user of a guest its backup and snapshot results, and nothing else of the job', async () => {
+  const addResult = (vmid: number, severity: 'info' | 'error', kind: 'backup' | 'snapshot' = 'backup') => {
     tick();
-    db.events.add({ kind: 'backup', severity, text: '', guests: [vmid] });
+    db.events.add({ kind, severity, text: '', guests: [vmid] });
   };
   // This guest had the VMID before.
   addResult(100, 'info');
@@ -204,7 +204,12 @@ test('shows the user of a guest its backup results, and nothing else of the job'
   addResult(100, 'error');
   addResult(101, 'info');
   addResult(100, 'info');
-  const results = ['The backup of guest 100 failed', 'Guest 100 was backed up'];
+  addResult(100, 'info', 'snapshot');
+  const results = [
+    'The backup of guest 100 failed',
+    'Guest 100 was backed up',
+    'A job took a snapshot of guest 100',
+  ];
   expect(await texts(owner, { vmid: 100, kind: 'task' })).toEqual(results);
   expect(await texts(owner)).toEqual(['VM 100 was created', ...results]);
   expect(await texts(admin)).toEqual(['VM 100 was created']);

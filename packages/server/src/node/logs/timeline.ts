@@ -111,14 +111,22 @@ function taskEntry(row: TaskRow): TimelineEntry {
   };
 }
 
+const jobResultKinds = ['backup', 'snapshot'];
+
 /** Omits the reason of a failure, which can name storages and other guests. */
-function backupContent({ severity, guests }: RecordedEvent) {
+function jobResultContent({ kind, severity, guests }: RecordedEvent) {
   const vmid = String(guests[0]);
-  const text =
-    severity === 'error'
-      ? msg`[timeline.backupFailed] The backup of guest ${vmid} failed`
-      : msg`[timeline.backedUp] Guest ${vmid} was backed up`;
-  return { kind: 'task' as const, ...withTexts({ text }) };
+  const [succeeded, failed] =
+    kind === 'backup'
+      ? [
+          msg`[timeline.backedUp] Guest ${vmid} was backed up`,
+          msg`[timeline.backupFailed] The backup of guest ${vmid} failed`,
+        ]
+      : [
+          msg`[timeline.snapshotTaken] A job took a snapshot of guest ${vmid}`,
+          msg`[timeline.snapshotFailed] A job could not take a snapshot of guest ${vmid}`,
+        ];
+  return { kind: 'task' as const, ...withTexts({ text: severity === 'error' ? failed : succeeded }) };
 }
 
 const eventsPerTurn = 500;
@@ -133,9 +141,9 @@ async function eventEntries(
   if (seesAllTasks && query.kind === 'task') return [];
   async function maySee({ kind, guests, time }: RecordedEvent): Promise<boolean> {
     // The task itself is listed instead.
-    if (kind === 'backup' && seesAllTasks) return false;
+    if (jobResultKinds.includes(kind) && seesAllTasks) return false;
     // The status of HA names all guests, and requires the same privilege.
-    if (kind !== 'backup' && caller.can('/', ['Sys.Audit'])) return true;
+    if (!jobResultKinds.includes(kind) && caller.can('/', ['Sys.Audit'])) return true;
     if (guests.length === 0) return false;
     for (const vmid of guests) if (!(await maySeeGuest(vmid, time))) return false;
     return true;
@@ -147,7 +155,7 @@ async function eventEntries(
     const events = eventLog.list({
       fromMs,
       before,
-      kind: query.kind === 'task' ? 'backup' : query.kind,
+      kinds: query.kind === 'task' ? jobResultKinds : query.kind && [query.kind],
       vmid: query.vmid,
       limit: eventsPerTurn,
     });
@@ -157,7 +165,7 @@ async function eventEntries(
       before = event;
       if (!isOnPage(query, id) || !(await maySee(event))) continue;
       const vmid = query.vmid ?? guests[0];
-      const content = kind === 'backup' ? backupContent(event) : { kind, text };
+      const content = kind === 'ha' || kind === 'cluster' ? { kind, text } : jobResultContent(event);
       entries.push({ id, time, severity, ...content, node, ...(vmid ? { vmid } : {}) });
       if (entries.length >= query.limit) return entries;
     }

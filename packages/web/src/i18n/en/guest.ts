@@ -63,6 +63,7 @@ export const guest = {
   'guest.stop': 'Stop',
   'guest.suspend': 'Pause',
   'guest.tags': 'Tags',
+  'guest.jobResults': 'Backups and snapshots',
   'guest.backUp': 'Back up now',
   'guest.rename': 'Rename',
   'guest.renameTitle': 'Rename {{name}}',

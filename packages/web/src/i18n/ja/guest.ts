@@ -65,6 +65,7 @@ export const guest = {
   'guest.stop': '強制停止',
   'guest.suspend': '一時停止',
   'guest.tags': 'タグ',
+  'guest.jobResults': 'バックアップとスナップショット',
   'guest.backUp': '今すぐバックアップ',
   'guest.rename': '名前を変更',
   'guest.renameTitle': '{{name}} の名前を変更',

@@ -40,7 +40,7 @@ export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
       {(tasks) => (
         <>
           <MissingNodesAlert nodes={missing} />
-          <BackupResults vmid={vmid} />
+          <JobResults vmid={vmid} />
           <TaskTable
             tasks={[...tasks, ...elsewhere].sort((a, b) => b.starttime - a.starttime)}
             label={t('tab.tasks')}
@@ -51,16 +51,16 @@ export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
   );
 }
 
-const shownBackups = 5;
+const shownResults = 10;
 
-/** A user who may not see the task of a backup job gets only its result for this guest. The timeline has all results. */
-function BackupResults({ vmid }: { vmid: number }) {
+/** A user who may not see the task of a backup or snapshot job gets only its result for this guest. The timeline has all results. */
+function JobResults({ vmid }: { vmid: number }) {
   const t = useT();
   const { data } = useCall(clusterTimeline, { vmid, kind: 'task' }, { staleTime: 0 });
-  const results = data?.entries.filter(({ task }) => !task).slice(0, shownBackups) ?? [];
+  const results = data?.entries.filter(({ task }) => !task).slice(0, shownResults) ?? [];
   if (results.length === 0) return null;
   return (
-    <Panel title={t('tab.backups')}>
+    <Panel title={t('guest.jobResults')}>
       {results.map((entry) => (
         <p key={entry.id}>
           {localized(textIn(entry, 'text') ?? entry.text)} (<Time at={entry.time / 1000} />)

@@ -150,6 +150,8 @@ export const backup = {
   'backup.groupUp': 'ゲスト {0} は {1} 秒後に起動を完了しました',
   'backup.guestDone': '{0} {1} のバックアップが完了しました ({2})',
   'backup.guestElsewhere': 'INFO: ゲスト {0} はノード「{1}」にあるため、スキップします',
+  'backup.cancelled': 'バックアップはキャンセルされました',
+  'backup.jobCancelled': 'エラー: バックアップジョブはキャンセルされました',
   'backup.guestFailed': 'エラー: {0} のバックアップに失敗しました: {1}',
   'backup.guestMoved':
     'ゲスト {0} は順番が来る前にマイグレーションされたため、ノード「{1}」がバックアップします ({2})',
@@ -424,6 +426,8 @@ export const backup = {
   'backup.upkeepDeferred':
     'まもなく別のタスクがストレージ「{0}」の未使用の領域を解放し、バックアップを確認します。',
   'backup.spaceWaits': 'ストレージ「{0}」の領域は、実行中のバックアップの完了後に解放されます: {1}',
+  'backup.shutDown': 'ゲストがシャットダウンしました',
+  'backup.shuttingDown': 'ゲストをシャットダウンしています (最大 {0} 秒待機します)',
   'backup.startsAgain': 'ゲストを再び起動しています',
   'backup.startsAgainEarly': 'ゲストを再び起動します。バックアップは続行します',
   'backup.stateNotStored': 'ゲスト {0} のバックアップの状態を保存できませんでした: {1}',

@@ -10,6 +10,8 @@ export const logs = {
   'logs.unreadable': 'システムログを読み取れませんでした: {0}',
   'timeline.changed': '{0} が変更されました',
   'timeline.created': '{0} が作成されました',
+  'timeline.snapshotFailed': 'ジョブがゲスト {0} のスナップショットを取得できませんでした',
+  'timeline.snapshotTaken': 'ジョブがゲスト {0} のスナップショットを取得しました',
   'timeline.backedUp': 'ゲスト {0} をバックアップしました',
   'timeline.backupFailed': 'ゲスト {0} のバックアップに失敗しました',
   'timeline.portForwards': 'ゲスト {0} のポート転送が変更されました',
