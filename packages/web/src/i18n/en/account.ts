@@ -59,6 +59,8 @@ export const account = {
   'audit.allMethods': 'All actions',
   'audit.allResults': 'All results',
   'audit.broken': 'The audit log has been modified',
+  'audit.do.accept': 'Accept',
+  'audit.unknownCall': 'Unknown request',
   'audit.do.add': 'Add',
   'audit.do.change': 'Change',
   'audit.do.view': 'View',

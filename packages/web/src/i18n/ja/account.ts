@@ -59,6 +59,8 @@ export const account = {
   'audit.allMethods': 'すべての操作',
   'audit.allResults': 'すべての結果',
   'audit.broken': '監査ログが改ざんされています',
+  'audit.do.accept': '承認',
+  'audit.unknownCall': '不明なリクエスト',
   'audit.do.add': '追加',
   'audit.do.change': '変更',
   'audit.do.view': '表示',

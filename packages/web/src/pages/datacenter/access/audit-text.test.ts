@@ -1,7 +1,9 @@
+import { allMethods } from '@ryokan/api/method.ts';
+import '@ryokan/api/methods/index.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { loadTexts, switchLanguage, translate } from '../../../i18n/index.ts';
 import { allParts } from '../../../i18n/parts.ts';
-import { describeCall, resultBadge } from './audit-text.ts';
+import { describeCall, hasWord, rawCall, resultBadge } from './audit-text.ts';
 
 beforeAll(async () => {
   vi.stubGlobal('document', { documentElement: {} });
@@ -37,7 +39,9 @@ test.each([
     {},
     'Backup job constructor – Run now',
   ],
-  ['GET', undefined, '/no/such/%', {}, 'no › such › % – View'],
+  ['GET', undefined, '/no/such/%', {}, 'Unknown request'],
+  ['GET', '/cluster/nextid', '/cluster/nextid', {}, 'Datacenter – View'],
+  ['GET', '/nodes/{node}/scan/nfs', '/nodes/pve1/scan/nfs', {}, 'Node pve1 – View'],
 ])('describes %s %s', (method, route, path, params, text) => {
   expect(describeCall({ method, path, params, ...(route ? { route } : {}) }).text).toBe(text);
 });
@@ -54,7 +58,21 @@ test('describes a task that was refused, and so has no UPID', () => {
     params: { snapname: 'before' },
   });
   expect(text).toMatch(/^VM 100 – /);
-  expect(details).toBe('snapname: before');
+  expect(details).toBe('Snapshot: before');
+});
+
+test('has a word for each part of each call that changes something without a task', () => {
+  const parts = allMethods()
+    .filter(({ verb, task }) => verb !== 'GET' && !task)
+    .flatMap(({ path }) => path.split('/'));
+  expect([...new Set(parts)].filter((part) => /^\w/.test(part) && !hasWord(part))).toEqual([]);
+});
+
+test('shows the names of parameters only in the raw call', () => {
+  const params = { path: '/vms/100', users: 'ann@pve', roles: 'PVEVMUser', propagate: true };
+  const call = { method: 'PUT', route: '/access/acl', path: '/access/acl', params };
+  expect(describeCall(call).details).toBe('User: ann@pve, Role: PVEVMUser');
+  expect(rawCall(call)).toContain('propagate: true');
 });
 
 test('labels a task as started, because its outcome is not in the record', () => {

@@ -4,7 +4,7 @@ import type { auditList } from '@ryokan/api/methods/access/audit.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type PlainKey, translate } from '../../../i18n/index.ts';
 import { describeTask } from '../../../util/task-text.ts';
-import { actionWords, fillers, objectWords, properNames } from './audit-words.ts';
+import { actionWords, fillers, objectWords, parameterWords, properNames } from './audit-words.ts';
 
 type Call = Pick<
   ResultOf<typeof auditList>[number],
@@ -64,7 +64,11 @@ function actionOf({ method, route, params }: Call, last: string): PlainKey {
   return named ?? wordIn(verbWords, method) ?? 'audit.do.change';
 }
 
+export const hasWord = (part: string): boolean =>
+  fillers.has(part) || [objectWords, actionWords, properNames].some((words) => Object.hasOwn(words, part));
+
 export function describeCall(call: Call): { text: string; details: string } {
+  if (call.route === undefined) return { text: translate('audit.unknownCall'), details: '' };
   const { params = {}, upid, 'task-type': taskType } = call;
   const all = partsOf(call);
   // A guest is the same guest on any node.
@@ -81,27 +85,41 @@ export function describeCall(call: Call): { text: string; details: string } {
   const last = parts.at(-1);
   const objects: string[] = [];
   for (const { text, placeholder } of parts) {
+    const properName = wordIn(properNames, text);
     const word =
       text === 'snapshot' && call.path.startsWith('/cluster/jobs')
         ? 'audit.of.snapshotJob'
         : wordIn(objectWords, text);
     if (placeholder) objects.push(`${objects.pop() ?? ''} ${text}`.trim());
     else if (word) objects.push(translate(word));
-    else if (wordIn(properNames, text) || !(fillers.has(text) || wordIn(actionWords, text)))
-      objects.push(wordIn(properNames, text) ?? text);
+    else if (properName) objects.push(properName);
+    // The empty entry keeps a value that follows apart from the previous object.
+    else if (!hasWord(text)) objects.push('');
   }
   const isNamed =
     objects.length === 0 || (call.method === 'POST' ? [last] : parts).some((part) => part?.placeholder);
   const keys = wordIn(nameByRoute, call.route ?? '') ?? nameParams;
   const name = isNamed ? '' : String(keys.map((key) => params[key]).find(Boolean) ?? '');
   const action = translate(actionOf(call, last?.placeholder ? '' : (last?.text ?? '')));
-  const object = `${objects.join(' › ')} ${name}`.trim();
-  return { text: object ? `${object} – ${action}` : action, details: detailsOf(params, name) };
+  const object = `${objects.filter(Boolean).join(' › ')} ${name}`.trim();
+  const subject = object || (call.method === 'GET' ? translate('nav.datacenter') : '');
+  return { text: subject ? `${subject} – ${action}` : action, details: detailsOf(params, name) };
 }
 
 /** The log has no value for a secret, and only a digest for a confidential one. */
+const shownValue = (value: unknown): string =>
+  /^digest [0-9a-f]{32} /.test(String(value)) ? '***' : String(value);
+
 const detailsOf = (params: Readonly<Record<string, unknown>>, shown: string): string =>
   Object.entries(params)
-    .filter(([key, value]) => key !== 'digest' && String(value) !== shown)
-    .map(([key, value]) => `${key}: ${/^digest [0-9a-f]{32} /.test(String(value)) ? '***' : String(value)}`)
+    .flatMap(([key, value]) => {
+      const word = wordIn(parameterWords, key);
+      return word && String(value) !== shown ? `${translate(word)}: ${shownValue(value)}` : [];
+    })
     .join(', ');
+
+/** Returns the call as the API received it, one item per line. */
+export const rawCall = ({ method, path, params = {} }: Call): string[] => [
+  `${method} ${path}`,
+  ...Object.entries(params).map(([key, value]) => `${key}: ${shownValue(value)}`),
+];

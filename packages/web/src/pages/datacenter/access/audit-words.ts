@@ -1,4 +1,4 @@
-/** The words for the parts of API paths. The audit log shows a part that is not listed as it is spelled in the path. */
+/** The words for the parts of API paths. The audit log omits a part that is not listed, which only a read may have. */
 import type { PlainKey } from '../../../i18n/index.ts';
 
 export const objectWords: Readonly<Record<string, PlainKey>> = {
@@ -92,6 +92,36 @@ export const objectWords: Readonly<Record<string, PlainKey>> = {
   overrides: 'audit.of.config',
   audit: 'tab.audit',
   password: 'login.password',
+  stacks: 'stack.title',
+  services: 'stack.service',
+  disks: 'tab.disks',
+  hardware: 'tab.hardware',
+  log: 'tab.output',
+  journal: 'tab.output',
+  syslog: 'tab.output',
+  timeline: 'tab.timeline',
+  rrddata: 'tab.metrics',
+  trash: 'trash.title',
+  version: 'word.version',
+  vncwebsocket: 'tab.console',
+};
+
+/** The parameters that an entry shows without being expanded. */
+export const parameterWords: Readonly<Record<string, PlainKey>> = {
+  users: 'column.user',
+  userid: 'column.user',
+  groups: 'access.group',
+  tokens: 'audit.of.token',
+  roles: 'access.role',
+  name: 'column.name',
+  hostname: 'column.name',
+  snapname: 'bulk.snapshot',
+  vmid: 'word.guest',
+  pool: 'word.pool',
+  poolid: 'word.pool',
+  storage: 'column.storage',
+  memory: 'column.memory',
+  comment: 'access.comment',
 };
 
 /** The last part of a path, if it says what is done. */
@@ -143,6 +173,7 @@ export const actionWords: Readonly<Record<string, PlainKey>> = {
   shutdown: 'guest.shutdown',
   retry: 'action.retry',
   'retry-kernel': 'updates.retryKernel',
+  accept: 'audit.do.accept',
   'accept-kernel': 'updates.acceptKernel',
   template: 'guest.template',
   pause: 'guest.suspend',

@@ -17,7 +17,7 @@ import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { describeCall, resultBadge, resultKeys, verbWords } from './audit-text.ts';
+import { describeCall, rawCall, resultBadge, resultKeys, verbWords } from './audit-text.ts';
 
 type Row = ResultOf<typeof auditList>[number];
 type Verdict = ResultOf<typeof auditVerify>;
@@ -162,18 +162,22 @@ function VerifyButton() {
 const isOneOf = <T extends string>(values: readonly T[], text: string): text is T =>
   (values as readonly string[]).includes(text);
 
-const maxDetailsLength = 200;
-
 function Action({ row }: { row: Row }) {
+  const t = useT();
+  const [isOpen, setOpen] = useState(false);
   const { text, details } = describeCall(row);
-  const { method, path, agent, upid, reason } = row;
+  const { agent, upid, reason } = row;
   return (
-    <div title={[`${method} ${path}`, details, agent, upid].filter(Boolean).join('\n')}>
-      <div>{text}</div>
-      <div className="ry-subtle" lang="en">
-        {details.length > maxDetailsLength ? `${details.slice(0, maxDetailsLength)}…` : details}
-      </div>
-      <div lang="en">{reason}</div>
-    </div>
+    <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+      <summary title={t('word.details')}>
+        {text} <span className="ry-subtle">{details}</span>
+        <div lang="en">{reason}</div>
+      </summary>
+      {(isOpen ? [...rawCall(row), agent, upid].filter(Boolean) : []).map((line) => (
+        <div key={line} className="ry-id" lang="en">
+          {line}
+        </div>
+      ))}
+    </details>
   );
 }
