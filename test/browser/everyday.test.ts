@@ -94,12 +94,13 @@ test("a guest's activity lists the jobs that covered it, under the user who ran 
   expect(others.map(({ type }) => type)).not.toContain('vzdump');
 }, 180_000);
 
-test('the user of one guest sees that a job has backed it up', async () => {
+test('the user of one guest sees that a job has backed it up and taken a snapshot', async () => {
   await admin.call('POST', '/access/users', { userid: 'owner@pve', password });
   await admin.call('PUT', '/access/acl', { path: '/vms/100', users: 'owner@pve', roles: 'PVEVMUser' });
   const own = await logInAs('owner');
   await own.goto(`${node.url}/qemu/100/tasks`);
   await own.getByText('Guest 100 was backed up').waitFor();
+  await own.getByText('A job took a snapshot of guest 100').waitFor();
   expect(await own.getByRole('main').textContent()).not.toContain('Guest 102');
   await picture('own-backups', own);
   await own.close();
@@ -233,6 +234,9 @@ test('the audit log says in words who did what', async () => {
   await textOf('main').toContain('Permission /vms/100 – Grant');
   await picture('audit');
   expect(await page.locator('tbody').textContent()).not.toMatch(/(?:POST|PUT|DELETE) \//);
+  await page.getByText('Permission /vms/100 – Grant').first().click();
+  await page.getByText('PUT /access/acl').waitFor();
+  await picture('audit-expanded');
 });
 
 test('a user who may only start a guest is offered nothing else', async () => {
@@ -245,6 +249,22 @@ test('a user who may only start a guest is offered nothing else', async () => {
     expect(await own.getByRole('link', { name, exact: true }).count(), name).toBe(0);
   for (const name of ['More actions', 'Create VM or container'])
     expect(await own.getByRole('button', { name, exact: true }).count(), name).toBe(0);
+});
+
+test('a user is offered a backup only after she may use a storage', async () => {
+  const own = await logInAs('owner');
+  const backUp = own.getByRole('button', { name: 'Back up now' });
+  await own.goto(`${node.url}/qemu/100/summary`);
+  await own
+    .locator('.ry-protection')
+    .getByText(/No backup/)
+    .waitFor();
+  expect(await backUp.count()).toBe(0);
+  const grant = { path: '/storage/local', users: 'owner@pve', roles: 'PVEDatastoreUser' };
+  await admin.call('PUT', '/access/acl', grant);
+  await own.reload();
+  await backUp.waitFor();
+  await own.close();
 });
 
 test("a student sees neither the teacher's ceiling nor what she cannot use", async () => {

@@ -3,7 +3,7 @@
  * what the UI offers and do not enforce access.
  */
 import { accessPermissions } from '@ryokan/api/methods/access/access.ts';
-import { useCallback, useEffect } from 'react';
+import { useCallback, useEffect, useState } from 'react';
 import { useCall } from './query.ts';
 import type { Guest } from './rows.ts';
 import { noticePrivileges, session } from './session.ts';
@@ -56,6 +56,9 @@ export function mayUseBridge(
 
 const noticedTables = new WeakSet<object>();
 
+const noticeTable = (table: PermissionTable) =>
+  noticePrivileges(new Set(Object.values(table).flatMap(Object.keys)));
+
 /** Returns undefined while the permissions are loading, and for root@pam, who needs none. */
 export function usePermissionTable(): PermissionTable | undefined {
   const isRoot = session()?.username === 'root@pam';
@@ -63,7 +66,7 @@ export function usePermissionTable(): PermissionTable | undefined {
   useEffect(() => {
     if (!data || noticedTables.has(data)) return;
     noticedTables.add(data);
-    noticePrivileges(new Set(Object.values(data).flatMap(Object.keys)));
+    void noticeTable(data);
   }, [data]);
   return isRoot ? undefined : data;
 }
@@ -74,6 +77,14 @@ export function useIsPermissionKnown(): boolean {
   return (
     !useCall(accessPermissions, { denied: true }, { enabled: !isRoot, staleTime: 60_000 }).isPending || isRoot
   );
+}
+
+/** Returns false until the session's summary of privileges includes those that were granted after the login. */
+export function useIsSummaryCurrent(): boolean {
+  const [isKnown, table] = [useIsPermissionKnown(), usePermissionTable()];
+  const [compared, setCompared] = useState<PermissionTable>();
+  useEffect(() => void (table && noticeTable(table).then(() => setCompared(table))), [table]);
+  return isKnown && compared === table;
 }
 
 /** Returns the paths that are listed with the privilege, including those of objects that the user may not audit. */

@@ -240,9 +240,13 @@ async function renew(before: Session): Promise<void> {
 }
 
 const comparedPrivileges = new Set<string>();
+let summaryUpdate = Promise.resolve();
 
-/** The session's summary dates from the login. Fetches it again if the user has been granted something since. */
-export function noticePrivileges(held: Iterable<string>): void {
+/**
+ * The session's summary dates from the login. Fetches it again if the user has been granted something since.
+ * Resolves when the summary is current.
+ */
+export function noticePrivileges(held: Iterable<string>): Promise<void> {
   const summary = Object.values(current?.cap ?? {});
   const added = [...held].filter(
     (privilege) =>
@@ -252,7 +256,8 @@ export function noticePrivileges(held: Iterable<string>): void {
   );
   // A privilege on an unrelated path never enters the summary, and must not cause a loop.
   for (const privilege of added) comparedPrivileges.add(`${current?.username} ${privilege}`);
-  if (current && added.length > 0) void renew(current);
+  if (current && added.length > 0) summaryUpdate = renew(current);
+  return summaryUpdate;
 }
 
 /** Renews the ticket before it expires and syncs logins and logouts from other tabs. Call once at startup. */

@@ -8,6 +8,7 @@ import { guestDisplayName, guestState, pathOf } from '../api/rows.ts';
 import { hasAreaPrivilege, useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { Toasts } from '../components/feedback/toasts.tsx';
+import { RedirectIfDenied } from '../components/redirect-if-denied.tsx';
 import { useT } from '../i18n/index.ts';
 import NotFound from './not-found.tsx';
 
@@ -39,7 +40,7 @@ function ConsoleContent() {
     document.title = `${title} · ${port ?? t('tab.console')} – Ryokan`;
   }, [title, port, t]);
   if (!guest) return loaded ? <NotFound what={t('guest.notFound', { vmid: id })} /> : <Loading />;
-  if (!hasAreaPrivilege('vms', 'VM.Console')) return <Navigate to={`${pathOf(guest)}/summary`} replace />;
+  if (!hasAreaPrivilege('vms', 'VM.Console')) return <RedirectIfDenied to={`${pathOf(guest)}/summary`} />;
   const state: GuestState = guestState(guest);
   const available = guestAction('console', state).allowed;
   const off = <StoppedGuest guest={guest} state={state} />;

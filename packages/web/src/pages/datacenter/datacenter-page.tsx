@@ -1,10 +1,10 @@
 import { type ComponentType, lazy, useMemo } from 'react';
-import { Navigate } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
 import { usePermissionTable } from '../../api/privileges.ts';
 import { useSession } from '../../api/session.ts';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useOpenTab } from '../../components/page-navigation.tsx';
+import { RedirectIfDenied } from '../../components/redirect-if-denied.tsx';
 import { useT } from '../../i18n/index.ts';
 import { lazyExport } from '../../util/lazy-export.ts';
 import { datacenterTabs, unusedClusterTabs } from './tabs.ts';
@@ -66,7 +66,7 @@ export default function DatacenterPage() {
   usePermissionTable();
   const offered = datacenterTabs(t);
   const section = offered.find(({ key }) => key === tab)?.group;
-  if (!section) return <Navigate to="/datacenter/summary" replace />;
+  if (!section) return <RedirectIfDenied to="/datacenter/summary" />;
   const unused = section === t('tab.cluster') ? [] : unusedClusterTabs(rows);
   const views = offered
     .filter(({ group }) => group === section)

@@ -1,11 +1,13 @@
 import { type ComponentType, lazy, Suspense } from 'react';
 import { Navigate, useParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
+import { useSession } from '../../api/session.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { UnlessOffline } from '../../components/feedback/unless-offline.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useOpenTab } from '../../components/page-navigation.tsx';
+import { RedirectIfDenied } from '../../components/redirect-if-denied.tsx';
 import { useT } from '../../i18n/index.ts';
 import { lazyExport } from '../../util/lazy-export.ts';
 import { unusedClusterTabs } from '../datacenter/tabs.ts';
@@ -45,6 +47,7 @@ export default function NodePage() {
   const { node = '' } = useParams();
   const tab = useOpenTab(tabs);
   const { rows, loaded } = useResources();
+  useSession();
   const row = rows.find((resource) => resource.type === 'node' && resource.node === node);
   if (!row) return loaded ? <NotFound what={t('node.notFound', { node })} /> : <Loading />;
   const Tab = tabs[tab];
@@ -52,7 +55,7 @@ export default function NodePage() {
   const offered = nodeTabs(t, unusedClusterTabs(rows).includes('ceph'));
   // A user who may not read the system log gets the report instead.
   const allowed = offered.find(({ key }) => key.startsWith(tab))?.key ?? 'summary';
-  if (allowed !== tab) return <Navigate to={`/node/${node}/${allowed}`} replace />;
+  if (allowed !== tab) return <RedirectIfDenied to={`/node/${node}/${allowed}`} />;
   return (
     <ObjectPage
       key={node}
