@@ -131,6 +131,9 @@ test('forwards a port to a guest of another node by its name', { timeout }, asyn
   expect((await ryokan('port-forward list --node pve2'.split(' '))).stdout).toMatch(/2280.*tcp.*102/);
   const refusal = async (line: string) => (await ryokan(line.split(' '), { okCodes: [255] })).stderr;
   expect(await refusal('port-forward add far 81 --port 2280')).not.toContain('takes a VMID');
+  expect((await ryokan('timeline far'.split(' '))).stdout).toContain('102');
+  for (const command of ['port-forward add', 'standby unlock', 'timeline'])
+    expect((await ryokan([...command.split(' '), '--help'])).stdout).toMatch(/<guest>.*Name or VMID/s);
   await ryokan('port-forward add near 9000-9002'.split(' '));
   expect(await refusal('port-forward remove 9001')).toContain('as part of 9000-9002');
 });

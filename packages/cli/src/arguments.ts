@@ -8,7 +8,7 @@
 import { flagValue } from '@ryokan/api/command-line/flags.ts';
 import { nearest } from '@ryokan/api/nearest.ts';
 import type { CommandSpec, CommonOption } from './command.ts';
-import { commonOptions, shortOptions } from './command.ts';
+import { argumentLabel, commonOptions, shortOptions } from './command.ts';
 import { UsageError } from './errors.ts';
 import { type ParamDef, type Params, paramKey } from './manifest.ts';
 
@@ -216,6 +216,6 @@ export const isOption = (word: string): boolean => /^--?[^-\d]/.test(word) || /^
 export function assertRequiredParams(spec: CommandSpec, parsed: ParsedArguments): void {
   const missing = spec.required.filter((name) => !(name in parsed.params) && !parsed.prompts.includes(name));
   if (missing.length === 0) return;
-  const names = missing.map((name) => (spec.args.includes(name) ? `<${name}>` : `--${name}`));
+  const names = missing.map((name) => (spec.args.includes(name) ? argumentLabel(spec, name) : `--${name}`));
   throw new UsageError(`missing: ${names.join(' ')}`, spec.words);
 }

@@ -2,7 +2,7 @@
 
 import { normalizeFlags } from '@ryokan/api/command-line/flags.ts';
 import { assertRequiredParams, type ParsedArguments, parseArguments } from './arguments.ts';
-import { type CommandSpec, commandOf } from './command.ts';
+import { acceptsGuestName, type CommandSpec, commandOf } from './command.ts';
 import { allCommands } from './commands/all-commands.ts';
 import { vmidHint } from './commands/everyday/vmid-hint.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
@@ -16,7 +16,7 @@ import { synopsis } from './help.ts';
 import { type LocalCommand, specOf } from './local-command.ts';
 import type { CliMethod } from './manifest.ts';
 import { outputOptions } from './output/render.ts';
-import { acceptsGuestName, runMethod } from './run-method.ts';
+import { runMethod } from './run-method.ts';
 import { dataDirOf, Session } from './session.ts';
 import { isUtf8, type System } from './system.ts';
 

@@ -23,6 +23,17 @@ export interface CommandSpec {
   readonly task?: boolean;
 }
 
+/** The format of a parameter that takes the name or the VMID of a guest. */
+export const guestFormat = 'guest-name';
+export const guestParam = { type: 'string', format: guestFormat } as const satisfies ParamDef;
+
+/** Returns true if the parameter `vmid` also takes a name. */
+export const acceptsGuestName = ({ params }: CommandSpec): boolean => params.vmid?.format === guestFormat;
+
+/** Returns a positional parameter as help and errors show it, such as `<vmid>`. */
+export const argumentLabel = ({ params }: CommandSpec, name: string): string =>
+  `<${params[name]?.format === guestFormat ? 'guest' : name}>`;
+
 /** Options that every command accepts. A command parameter with the same name takes precedence. */
 export const commonOptions = {
   'output-format': { type: 'string', enum: ['text', 'json', 'json-pretty', 'yaml'] },
@@ -72,10 +83,13 @@ export function commandOf(manifest: CliManifest, method: CliMethod): CommandSpec
   if ('volume' in method.params && 'storage' in method.params && !args.includes('storage')) {
     implied.push('storage');
   }
+  // The commands of Proxmox VE take only VMIDs. Without `node`, the VMID can be that of a guest at another site.
+  const namesGuest =
+    method.command?.startsWith('ryokan ') && args.includes('vmid') && implied.includes('node');
   return {
     words: method.command ?? `${method.verb} ${method.path}`,
     args,
-    params: paramsOf(manifest, method),
+    params: { ...paramsOf(manifest, method), ...(namesGuest ? { vmid: guestParam } : {}) },
     required: (method.required ?? []).filter((name) => !implied.includes(name)),
     implied,
     ...(method.open ? { open: true } : {}),

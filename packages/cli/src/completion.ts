@@ -1,8 +1,7 @@
 /** Computes shell completion candidates: command names, options, option values and resources of the node. */
 
 import { isOption } from './arguments.ts';
-import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
-import { guestFormat } from './commands/everyday/guest-command.ts';
+import { type CommandSpec, commandOf, commonOptionHelp, commonOptions, guestFormat } from './command.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
 import { childrenOf, isPveshVerb, methodAt, pathSpec, pveshVerbs } from './commands/pvesh.ts';
 import { filesDirective } from './completion-scripts.ts';

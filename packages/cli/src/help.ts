@@ -1,5 +1,13 @@
 /** Generates help text: the command list of a group and the parameter reference of a command. */
-import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
+import {
+  acceptsGuestName,
+  argumentLabel,
+  type CommandSpec,
+  commandOf,
+  commonOptionHelp,
+  commonOptions,
+} from './command.ts';
+import { guestHelp } from './commands/everyday/guest-command.ts';
 import { localCommands } from './commands/local-commands.ts';
 import { inheritedMethod, specOf } from './local-command.ts';
 import type { CliHelp, CliManifest, ParamDef, ParamHelp } from './manifest.ts';
@@ -24,12 +32,16 @@ export function describedCommands(manifest: CliManifest, help: CliHelp): Describ
   const fromRegistry = manifest.methods.flatMap((method, i): DescribedCommand[] => {
     if (method.command === undefined || localCommands.some((local) => local.spec.words === method.command))
       return [];
+    const spec = commandOf(manifest, method);
     return [
       {
-        spec: commandOf(manifest, method),
+        spec,
         description: help.methods[i] ?? '',
         aliases: method.aliases ?? [],
-        paramHelp: (name) => help.defs[method.params[name] ?? -1] ?? {},
+        paramHelp: (name) =>
+          name === 'vmid' && acceptsGuestName(spec)
+            ? guestHelp.guest
+            : (help.defs[method.params[name] ?? -1] ?? {}),
       },
     ];
   });
@@ -47,7 +59,9 @@ export function describedCommands(manifest: CliManifest, help: CliHelp): Describ
 
 /** Returns the usage line of a command, such as `qm start <vmid> [OPTIONS]`. */
 export function synopsis(spec: CommandSpec): string {
-  const args = spec.args.map((name) => (spec.required.includes(name) ? `<${name}>` : `[<${name}>]`));
+  const args = spec.args.map((name) =>
+    spec.required.includes(name) ? argumentLabel(spec, name) : `[${argumentLabel(spec, name)}]`,
+  );
   const needed = spec.required
     .filter((name) => !spec.args.includes(name))
     .map((name) => `--${name} <${valuePlaceholder(spec.params[name])}>`);
@@ -95,7 +109,7 @@ function paramLines(
   help: ParamHelp,
   width: number,
 ): string[] {
-  const shown = spec.args.includes(name) ? `<${name}>` : `--${name}`;
+  const shown = spec.args.includes(name) ? argumentLabel(spec, name) : `--${name}`;
   const needed = spec.required.includes(name) && !spec.args.includes(name) ? '  (required)' : '';
   const head = `  ${shown} <${help.synopsis ? 'string' : valuePlaceholder(def)}>${rangeText(help)}${needed}`;
   const indent = ' '.repeat(8);
@@ -121,7 +135,8 @@ const defaultText = (help: ParamHelp): string | undefined =>
 
 function impliedText(spec: CommandSpec, name: string): string | undefined {
   if (!spec.implied.includes(name)) return undefined;
-  return name === 'node' ? 'Default: this node' : 'Default: storage in the volume ID';
+  if (name !== 'node') return 'Default: storage in the volume ID';
+  return acceptsGuestName(spec) ? "Default: the guest's node" : 'Default: this node';
 }
 
 const familyText = (name: string, def: ParamDef): string | undefined =>

@@ -5,7 +5,7 @@ import { parseLocalTime } from '@ryokan/api/methods/node/local-time.ts';
 import { bitLockerWarning } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { assertRequiredParams, type ParamValues, type ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
-import { commandOf } from './command.ts';
+import { acceptsGuestName, commandOf } from './command.ts';
 import { certificateParams } from './commands/certificate-params.ts';
 import { findGuest } from './commands/everyday/find-guest.ts';
 import { printHaAdvice } from './commands/ha-advice.ts';
@@ -57,9 +57,6 @@ export async function runMethod(
   const hasBlockers = spec.words === 'pveceph plan' && isRecord(data) && !data.ready;
   return hasBlockers ? exitCode.refused : code;
 }
-
-export const acceptsGuestName = ({ words }: { readonly words: string }): boolean =>
-  words === 'ryokan port-forward add';
 
 /** Accepts a name as `vmid`, and defaults to the guest's node. */
 async function resolveGuest(session: Session, params: ParamValues): Promise<void> {

@@ -1,11 +1,13 @@
 /** Implements `ryokan log` and `ryokan timeline`. */
 import { parseLocalTime } from '@ryokan/api/methods/node/local-time.ts';
 import type { ParsedArguments } from '../arguments.ts';
+import { guestParam } from '../command.ts';
 import { exitCode, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord, machineReadableText } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import type { Session } from '../session.ts';
+import { findGuest } from './everyday/find-guest.ts';
 
 const followIntervalMs = 1000;
 const secondsPerUnit: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
@@ -128,13 +130,21 @@ function timelineLines(entry: Record<string, unknown>): string[] {
 }
 
 const timelineCommand: LocalCommand = {
-  spec: { words: 'ryokan timeline', args: ['vmid'], params: timeParams, required: [], implied: [] },
+  spec: {
+    words: 'ryokan timeline',
+    args: ['vmid'],
+    params: { ...timeParams, vmid: guestParam },
+    required: [],
+    implied: [],
+  },
   inherits: { method: 'cluster.timeline', except: ['since', 'until', 'limit'] },
   description:
     'Shows the last 100 tasks, configuration changes, HA decisions and findings of the cluster or of one guest, oldest first.',
-  paramHelp: timeHelp,
-  async run({ api, system, output }, parsed) {
+  paramHelp: { ...timeHelp, vmid: { description: 'Name or VMID of a guest, or the VMID of a removed one.' } },
+  async run(session, parsed) {
+    const { api, system, output } = session;
     const query = queryOf(parsed, ['vmid', 'kind', 'before'], 'ryokan timeline');
+    if (query.vmid && /\D/.test(query.vmid)) query.vmid = String((await findGuest(session, query.vmid)).vmid);
     const { data } = await api.call('GET', '/cluster/timeline', {
       ...query,
       limit: String(output.limit ?? 100),

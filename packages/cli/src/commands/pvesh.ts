@@ -4,7 +4,7 @@ import { nearest } from '@ryokan/api/nearest.ts';
 import { assertRequiredParams, type ParsedArguments, parseArguments } from '../arguments.ts';
 import { type CommandSpec, commandOf } from '../command.ts';
 import { ApiError, exitCode, UsageError } from '../errors.ts';
-import { type CliMethod, methodsAt, type PathMatch, pathSegments, type Verb } from '../manifest.ts';
+import { type CliMethod, methodsAt, type PathMatch, paramsOf, pathSegments, type Verb } from '../manifest.ts';
 import { isRecord, machineReadableText } from '../output/render.ts';
 import { pad } from '../output/width.ts';
 import { readParams, showResponse } from '../run-method.ts';
@@ -33,7 +33,9 @@ export function pathSpec(
     ...spec,
     words: `pvesh ${word} ${path}`,
     args: [],
-    params: Object.fromEntries(Object.entries(spec.params).filter(([name]) => !inPath(name))),
+    params: Object.fromEntries(
+      Object.entries(paramsOf(session.manifest, match.method)).filter(([name]) => !inPath(name)),
+    ),
     required: (match.method.required ?? []).filter((name) => !inPath(name)),
     implied: [],
   };

@@ -1,14 +1,11 @@
 /** Shared parts of the commands that take the name or VMID of a guest. */
 import type { ParamValues, ParsedArguments } from '../../arguments.ts';
-import type { CommandSpec } from '../../command.ts';
+import { type CommandSpec, guestFormat } from '../../command.ts';
 import { ApiError, errorText, exitCode, exitCodeOf } from '../../errors.ts';
 import type { Params, Verb } from '../../manifest.ts';
 import type { Session } from '../../session.ts';
 import { followAndReport, upidNode } from '../../task-follow.ts';
 import { findGuest, findGuests, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
-
-/** Completion offers the names of guests for a parameter with this format. */
-export const guestFormat = 'guest-name';
 
 export const guestHelp = { guest: { description: 'Name or VMID of a VM or container, on any node.' } };
 
