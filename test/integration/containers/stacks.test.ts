@@ -21,6 +21,9 @@ let registry: Awaited<ReturnType<typeof startStackRegistry>>;
 const web = (lines = '', image = `${registry.forGuests}/nginx:stable`) =>
   `services:\n  web:\n    image: ${image}\n    ${lines}\n`;
 
+const serviceStarts = () =>
+  site.ryokan('exec job -- sh -ec', "docker inspect -f '{{.State.StartedAt}}' $(docker ps -q)");
+
 beforeAll(async () => {
   await ensureDockerImage();
   site = await startStackNode('stacks');
@@ -234,13 +237,30 @@ test("gives Docker the node's proxy, unless its URL has a password", options, as
   onTestFinished(async () => void (await setOptions({ delete: 'http_proxy' })));
   const proxyInGuest = async (url: string) => {
     await setOptions({ http_proxy: url });
-    await site.ryokan('apply job --forward');
+    expect((await site.attempt('apply job --forward')).stderr).toMatch(/restarting Docker.*\(proxies\)/);
     return (await site.ryokan('exec job -- docker info -f {{.HTTPSProxy}}')).trim();
   };
   // Nothing is pulled, so the address only has to be one of this test.
   const proxy = `http://${registry.forGuests}`;
+  const before = await serviceStarts();
   expect(await proxyInGuest(proxy)).toContain(proxy);
   expect(await proxyInGuest(proxy.replace('//', '//robot:secret@'))).toBe('');
+  expect(await serviceStarts()).toBe(before);
+});
+
+test('adds and removes an insecure registry without restarting Docker', options, async () => {
+  const dockerPid = () => site.ryokan('exec job -- pidof dockerd');
+  const before = await dockerPid();
+  const registriesAfter = async (command: string) => {
+    await site.ryokan(command);
+    await site.ryokan('apply job --forward');
+    return site.ryokan('exec job -- docker info');
+  };
+  expect(await registriesAfter('registry set localhost:5999 --insecure')).toContain('localhost:5999');
+  onTestFinished(async () => void (await site.ryokan(`registry set ${registry.forGuests} --insecure`)));
+  await site.ryokan(`registry remove ${registry.forGuests}`);
+  expect(await registriesAfter('registry remove localhost:5999')).not.toContain('localhost:5999');
+  expect(await dockerPid()).toBe(before);
 });
 
 test('says to try again during a backup', options, async () => {

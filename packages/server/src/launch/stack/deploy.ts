@@ -129,7 +129,7 @@ async function deployFiles(context: ChangeContext, client: LaunchClient, request
     throw new ParameterError({
       digest: msg`[stack.changedMeanwhile] the files have changed since you read them. Load them again`,
     });
-  await configureEngine(stack);
+  await configureEngine(stack, task);
   const isFirst = files.compose === '';
   if (!isFirst) await waitForEngine(stack);
   const state = isFirst ? undefined : await readStackState(stack);

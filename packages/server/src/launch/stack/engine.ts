@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { overlaps, parseNetwork, scopeOf } from '@ryokan/api/ip-address.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { putFiles, runScript, type Stack } from '../../guests/stack/commands.ts';
@@ -12,6 +13,7 @@ import { inspectJson } from '../../host/records/json-record.ts';
 import { routes } from '../../network/bridge.ts';
 import { readRunningOrPending } from '../../network/sdn/config/documents.ts';
 import { isLocalRegistry, listRegistries } from '../../storage/sources/oci/registries.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import { deadline } from '../../util/deadline.ts';
 
 import {
@@ -109,20 +111,52 @@ export function mergeSettings(present: Settings, given: Settings, wanted: Settin
   return { ...present, ...Object.fromEntries(followed.map((key) => [key, wanted[key]])) };
 }
 
+/** Docker applies these lists on a reload. It keeps the old value of one that is missing from the file. */
+const reloadableLists = ['insecure-registries', 'registry-mirrors'];
+
+/** A reload only sends a signal, so this waits up to 10 seconds for Docker's event. */
+const reloadScript = `since=$(date +%s.%N); systemctl reload docker
+for attempt in $(seq 100); do
+  [ -z "$(docker events --since $since --until $(date +%s.%N) --filter event=reload)" ] || break
+  sleep 0.1
+done`;
+
+/** Makes a running Docker use its changed settings, without stopping a container. */
+async function activateSettings(stack: Stack, changed: readonly string[], task: TaskContext): Promise<void> {
+  const state = `! pidof dockerd >/dev/null || docker info -f '{{.LiveRestoreEnabled}} {{.ContainersRunning}}' || echo true 0`;
+  const [hasLiveRestore, running] = (await runScript(stack, state)).trim().split(/\s+/).slice(-2);
+  if (running === undefined) return;
+  const names = changed.filter((key) => !reloadableLists.includes(key)).join(', ');
+  if (names !== '' && (hasLiveRestore === 'true' || running === '0')) {
+    if (running !== '0')
+      task.log(
+        msg`[stack.restartingDocker] restarting Docker, because the node's settings have changed (${names}). The services keep running, but their connections can be interrupted`,
+      );
+    await runScript(stack, 'systemctl restart docker');
+    return;
+  }
+  if (names !== '')
+    task.warn(
+      msg`[stack.dockerNeedsRestart] Docker uses the node's new settings (${names}) only after 'ryokan restart ${stack.vmid}'. Without live-restore, a restart of Docker stops the services.`,
+    );
+  await runScript(stack, reloadScript);
+}
+
 /** Does not wait for Docker, which reads the settings itself if the guest is still booting. */
-export async function configureEngine(stack: Stack): Promise<void> {
+export async function configureEngine(stack: Stack, task: TaskContext): Promise<void> {
   const { services } = stack;
   const givenFile = `${stateFolder}/engine.json`;
   const read = `for file; do [ ! -f "$file" ] || cat "$file"; printf '\\0'; done`;
   const texts = (await runScript(stack, read, [`/${engineSettingsFile}`, givenFile])).split('\0');
   const [present, given] = texts.map((text) => inspectJson<Settings>(Type.Object({}), text || '{}').value);
-  const wanted = await nodeSettings(services);
+  const emptied = reloadableLists.filter((key) => given?.[key] !== undefined).map((key) => [key, []]);
+  const wanted = { ...Object.fromEntries(emptied), ...(await nodeSettings(services)) };
   const before = texts[1] ? given : texts[0] ? defaultEngineSettings : {};
   const merged = present && before && mergeSettings(present, before, wanted);
-  const isChanged = merged !== undefined && !isSame(merged, present);
+  const changed = Object.keys(merged ?? {}).filter((key) => !isSame(merged?.[key], present?.[key]));
   const files = {
     ...bootFiles,
-    ...(isChanged ? { [engineSettingsFile]: settingsText(merged) } : {}),
+    ...(merged && changed.length > 0 ? { [engineSettingsFile]: settingsText(merged) } : {}),
     [givenFile.slice(1)]: settingsText(wanted),
     ...Object.fromEntries(
       listRegistries(services.store).flatMap(({ registry, ca }) =>
@@ -136,8 +170,7 @@ export async function configureEngine(stack: Stack): Promise<void> {
     mode: content.startsWith('#!') ? 0o755 : 0o644,
   }));
   await putFiles(stack, '/', entries);
-  // With live-restore, the containers keep running.
-  if (isChanged) await runScript(stack, '! pidof dockerd >/dev/null || systemctl restart docker');
+  if (changed.length > 0) await activateSettings(stack, changed, task);
 }
 
 /** Waits for the boot of the guest. */

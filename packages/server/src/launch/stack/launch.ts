@@ -24,7 +24,7 @@ export async function launchStack(
   const { type } = loadGuest(services, vmid).driver;
   if (type === 'qemu') task.log(msg`[stack.waitingForVm] waiting for the VM to boot`);
   await waitForCommands(stack);
-  if (request.compose === undefined) return configureEngine(stack);
+  if (request.compose === undefined) return configureEngine(stack, task);
   try {
     await deploy(stack, client, request, task);
   } catch (error) {

@@ -73,6 +73,10 @@ export const stack = {
   'stack.stoppingServices': 'サービスを停止しています',
   'stack.upFailed': 'Compose がサービスを起動できませんでした: {0}',
   'stack.waitingFor': '{0} を待っています',
+  'stack.restartingDocker':
+    'ノードの設定 ({0}) が変更されたため、Docker を再起動しています。サービスは動作を続けますが、接続が切れることがあります',
+  'stack.dockerNeedsRestart':
+    'ノードの新しい設定 ({0}) は、「ryokan restart {1}」の実行後に Docker に反映されます。live-restore が無効なため、Docker を再起動するとサービスが停止します。',
   'stack.waitingForDocker': 'Docker の起動を待っています',
   'stack.waitingForVm': 'VM の起動を待っています',
   'stack.notSettled': 'サービスが時間内に安定しませんでした。',
