@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { Problem, runMain } from '@ryokan/admin/terminal.ts';
+import { cleanUpAfterInterruption } from '../test/support/node/interruption.ts';
 import { backup } from './backup/backup.ts';
 import { differentialRestore } from './backup/differential.ts';
 import { manyBackups } from './backup/many-backups.ts';
@@ -135,7 +136,13 @@ const [flag, name = '', against = ''] = process.argv.slice(2);
 if (flag === childFlag) serveRole((roles[name] ?? unknownRole(name))());
 else if (flag === describeFlag) endJob(await describeMachine());
 else if (flag === measureFlag) {
+  let cleanup: Promise<never> | undefined;
+  process.on('SIGTERM', () => {
+    cleanup ??= cleanUpAfterInterruption().then(() => process.exit(1));
+  });
   const outcome = await measure(name, benchOf(name, against));
+  // The benchmark fails when its node is stopped, and must not end the process before the cleanup has finished.
+  await cleanup;
   endJob(outcome, outcome.problem?.isFailure ? 1 : 0);
 } else
   runMain(async (args) => {

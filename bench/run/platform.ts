@@ -39,6 +39,9 @@ async function installPeers(names: readonly string[]): Promise<void> {
     await ensurePackages([name]).catch((error: unknown) => note(messageOf(error)));
 }
 
+/** The time that a job gets to stop its nodes and guests before it is killed. */
+const cleanupMs = 60_000;
+
 export interface Job {
   readonly name: string;
   readonly args: readonly string[];
@@ -63,9 +66,16 @@ export async function runJob<T>({ launcher, command }: Platform, job: Job): Prom
       stdio: ['ignore', 'inherit', 'inherit'],
       env: { ...process.env, ...env },
     });
-    const kill = () => child.pid && killTree(child.pid);
-    signal.addEventListener('abort', kill);
-    await once(child, 'exit').finally(() => signal.removeEventListener('abort', kill));
+    let timer: NodeJS.Timeout | undefined;
+    const stop = () => {
+      child.kill('SIGTERM');
+      timer = setTimeout(() => child.pid && killTree(child.pid), cleanupMs);
+    };
+    signal.addEventListener('abort', stop);
+    await once(child, 'exit').finally(() => {
+      signal.removeEventListener('abort', stop);
+      clearTimeout(timer);
+    });
     if (child.exitCode !== 0 && child.pid) await endLeftovers(child.pid, logFolder);
     return child.exitCode ?? 1;
   });

@@ -34,7 +34,7 @@ export async function runAll(request: Request): Promise<number> {
     names.flatMap((name) => selection[name] ?? []),
   );
   const interruption = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM'])
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(name, () => interruption.abort(new Error('interrupted')));
   const { signal } = interruption;
   const machine = await runJob<Machine>(platform, { name: 'machine', args: [describeFlag], signal });

@@ -7,6 +7,7 @@ import { controlGroupName } from '../../../packages/server/src/host/process/cgro
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { writeBusyboxTemplate } from '../images/busybox-template.ts';
 import type { ApiSession } from '../node/api-session.ts';
+import { onInterruption } from '../node/interruption.ts';
 import { type NodeOptions, startNode, type TestNode } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 import { mountSparseFileSystem } from '../storage/sparse-file-system.ts';
@@ -147,6 +148,7 @@ export async function openContainerLab(
   await writeBusyboxTemplate(join(folder, 'busybox.tar.gz'));
   const lab = new ContainerLab(node, await node.admin(), options.natBridge === true);
   await mkdir(lab.folder);
+  onInterruption(() => rm(lab.folder, { recursive: true, force: true }));
   return lab;
 }
 

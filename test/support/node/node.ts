@@ -18,6 +18,7 @@ import { createNamespace, type NetworkNamespace } from '../network/network-names
 import { openPortRelay, type PortRelay } from '../network/port-relay.ts';
 import { type ApiSession, logIn } from './api-session.ts';
 import type { Parameters } from './http-client.ts';
+import { onInterruption } from './interruption.ts';
 import { saveNodeLogs } from './node-logs.ts';
 import { sleep } from './wait.ts';
 
@@ -76,6 +77,12 @@ interface Parts {
 export class TestNode {
   readonly #parts: Parts;
   readonly #sessions: ApiSession[] = [];
+
+  readonly #dropCleanup = onInterruption(async () => {
+    // Containers outlive `stop`.
+    const [program = '', ...args] = [...this.prefix, ryokanProgram(this.#parts.checkout), 'down', '--guests'];
+    await run(program, [...args, '--timeout', '5', '--data', this.dataDir]).finally(() => this.stop());
+  });
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -222,6 +229,7 @@ export class TestNode {
     // removed.
     if (this.#parts.ownData)
       await rm(this.dataDir, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
+    this.#dropCleanup();
   }
 
   /**
