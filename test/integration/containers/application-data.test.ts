@@ -5,10 +5,11 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
 import { type DockerRegistry, startDockerRegistry } from '../../support/containers/docker-registry.ts';
 import { busyboxApplication, serve } from '../../support/images/busybox-application.ts';
+import { SmallFileSystem } from '../../support/storage/small-file-system.ts';
 
 let lab: ContainerLab;
 let registry: DockerRegistry;
@@ -111,6 +112,25 @@ test('keeps deleted files deleted through updates, and names those that the imag
   expect(await files()).toBe('default-site version d3');
   await lab.power(111, 'stop');
 }, 300_000);
+
+test.for([0, 1, 3, 6])('names a storage that fills up during an update (%i MiB free)', async (freeMib) => {
+  const disk = new SmallFileSystem(join(lab.folder, `small${freeMib}`), 100);
+  const [storage, vmid] = [`small${freeMib}`, 130 + freeMib];
+  onTestFinished(async () => {
+    disk.release();
+    await lab.node.cliWith({ okCodes: [0, 255] }, 'pct', 'destroy', String(vmid), '--force', '1');
+    await cli(`pvesm remove ${storage}`);
+    disk.remove();
+  });
+  await lab.node.addStorage({ storage, type: 'dir', path: disk.path, content: 'rootdir' });
+  const ostemplate = await busyboxApplication(lab, 'small', serve);
+  await lab.create(vmid, { ostemplate, rootfs: `${storage}:0.1` });
+  const large = await busyboxApplication(lab, 'large', serve, { 'etc/large': 'x'.repeat(8 * 1024 ** 2) });
+  const before = await lab.config(vmid);
+  disk.fill(freeMib * 1024 ** 2);
+  expect(await failing(`update-image ${vmid} ${large}`)).toContain(`the storage '${storage}' is full. Free`);
+  expect(await lab.config(vmid)).toEqual(before);
+});
 
 test('gives a catalog image its volumes, and checks for a newer one without fetching the manifest', async () => {
   const push = async (name: string) =>

@@ -99,6 +99,15 @@ test(
   },
 );
 
+test('names the storage if it is full, before it writes to the guest', options, async () => {
+  const filler = join(disk.path, 'filler');
+  onTestFinished(() => rm(filler, { force: true }));
+  await inGuest('sync -f .');
+  const { bavail, bsize } = await statfs(disk.path);
+  await run('fallocate', ['--length', String(bavail * bsize - 32 * 1024 ** 2), filler]);
+  expect((await site.attempt('update-image site')).stderr).toContain("the storage 'small' is full. Free");
+});
+
 test('keeps the data and the variables of --env, and drops a deleted override file', options, async () => {
   expect(await inService('$TOKEN $DEBUG')).toBe('real on\n');
   await inGuest('echo served >data/notes.db');

@@ -5,6 +5,8 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { defaultStackWaitSeconds, type stackApply } from '@ryokan/api/methods/guests/stacks.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
+import { assertStoragesNotFull, explainingFullStorage } from '../../guests/core/full-storage.ts';
+import { loadGuest } from '../../guests/guest.ts';
 import { readStackRecord } from '../../guests/image-update-record.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';
 import { readStackState, type StackState, stackProblem } from '../../guests/stack/containers.ts';
@@ -105,7 +107,11 @@ export async function deploy(
         if (isUnfinished()) throw error;
         task.warn(textOf(error));
       });
-    await deployFiles(context, client, request);
+    const { driver, config } = loadGuest(services, vmid);
+    const volids = driver.config.disksOf(config.properties).map(({ volid }) => volid);
+    // A write to a full storage can make the file system of the running services read-only.
+    await assertStoragesNotFull(services, volids);
+    await explainingFullStorage(services, volids, () => deployFiles(context, client, request));
   };
   try {
     await untilShutdown({ vmid, hasShutdownBegun }, wholeTask, (task) =>

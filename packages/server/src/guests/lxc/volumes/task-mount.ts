@@ -11,6 +11,7 @@ import { syncFileSystem, withRepeatedFlush } from '../../../host/native/write-ba
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
+import { explainingFullStorage } from '../../core/full-storage.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
 import { assertNoWriteConflict } from '../../core/snapshots/shared-disks.ts';
 import { lxcRunPaths } from '../run-paths.ts';
@@ -82,7 +83,7 @@ export async function withVolumes<T>(
       { cause },
     );
   };
-  return whileMounted(owner, volumes, context, async (root) => {
+  const write = async (root: string) => {
     const points = flushesEarly ? await ownFileSystems(root) : [];
     const flush = async () => {
       for (const point of points) await syncFileSystem(point).catch(fail);
@@ -93,7 +94,9 @@ export async function withVolumes<T>(
     // An image on a full storage accepts all writes, and loses them when the kernel writes them back.
     await flushVolumes(root).catch(fail);
     return result;
-  });
+  };
+  const volids = volumes.map(({ value }) => value.volume);
+  return explainingFullStorage(owner.services, volids, () => whileMounted(owner, volumes, context, write));
 }
 
 /** Omits subvolumes, because flushing one also flushes the data of the other guests on its storage. */

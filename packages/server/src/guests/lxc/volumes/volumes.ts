@@ -17,6 +17,7 @@ import type { StorageCapabilities } from '../../../storage/core/driver.ts';
 import { assertAttachable } from '../../../storage/deletion/foreign-volumes.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
+import { explainingFullStorage } from '../../core/full-storage.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { allocateWithinQuota, recordVolumeSize } from '../../core/quota/reserve.ts';
 import type { ContainerTree } from '../setup/tree.ts';
@@ -152,7 +153,10 @@ export async function initEmptyVolume(
 ): Promise<void> {
   const path = await services.storage.path(volid);
   const root = rootOwner(ids) ?? { uid: 0, gid: 0 };
-  if (format === 'raw') return makeFileSystem(path, root, isOnSharedStorage(services, volid));
+  if (format === 'raw')
+    return explainingFullStorage(services, [volid], () =>
+      makeFileSystem(path, root, isOnSharedStorage(services, volid)),
+    );
   await chmod(path, 0o755);
   await chown(path, root.uid, root.gid);
 }

@@ -17,6 +17,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { withNodeBackupLock } from '../../../backup/take/node-lock.ts';
 import { settleCopyUndo } from '../../../guests/core/copy/undo-names.ts';
 import { addUnused, dropVolume, moveToVolume } from '../../../guests/core/copy/volume-switch.ts';
+import { explainingFullStorage } from '../../../guests/core/full-storage.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { assertGuestUnlocked, updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import { handleGuestExit } from '../../../guests/core/on-exit.ts';
@@ -132,12 +133,14 @@ function updateReserved(
     const space = new GoBackSpace(services, request, (usesBackup) =>
       mountsToCopy(propertiesOf(services, vmid), usesBackup, request.keepsData),
     );
+    const volids = rules.disksOf(propertiesOf(services, vmid)).map(({ volid }) => volid);
+    const writing = <T>(work: () => Promise<T>) => explainingFullStorage(services, volids, work);
     const staged = await untilShutdown(request, task, (staging) =>
-      locked(services, vmid, staging, () => stage(services, request, space, staging)),
+      locked(services, vmid, staging, () => writing(() => stage(services, request, space, staging))),
     );
     let { record } = staged;
     try {
-      record = await switchRoot(services, request, staged, task);
+      record = await writing(() => switchRoot(services, request, staged, task));
     } catch (error) {
       space.release();
       await task.rollBack();
