@@ -1,6 +1,6 @@
 /**
  * Builds the CLI as one minified CommonJS file, which starts 8 ms faster than an ES module. Also emits the
- * YAML writer as a separate file and generates two manifests from the method registry.
+ * YAML library as a separate file and generates two manifests from the method registry.
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -54,7 +54,8 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
     ...common,
-    entryPoints: { 'cli-yaml': join(folder, 'src/output/yaml-output.ts'), cli: join(folder, 'src/main.ts') },
+    entryPoints: { 'cli-yaml': 'yaml', cli: join(folder, 'src/main.ts') },
+    absWorkingDir: folder,
     outdir,
     outExtension: { '.js': '.cjs' },
     minify: true,
@@ -84,11 +85,11 @@ async function readRegistry({ folder, version }: CliBuild): Promise<BuiltManifes
   return registryManifest(version);
 }
 
-/** Keeps the YAML writer out of the main bundle, so that it is not loaded at startup. */
+/** Keeps the YAML library out of the main bundle, so that it is not loaded at startup. */
 const separateYaml: Plugin = {
   name: 'separate-yaml',
   setup: (build) => {
-    build.onResolve({ filter: /\/yaml-output\.ts$/ }, ({ kind }) =>
+    build.onResolve({ filter: /^yaml$/ }, ({ kind }) =>
       kind === 'entry-point' ? undefined : { path: './cli-yaml.cjs', external: true },
     );
   },

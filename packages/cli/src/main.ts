@@ -64,7 +64,6 @@ const system: System = {
   env: process.env,
   manifest: once(() => parseManifest(readBuilt('cli-manifest.json'))),
   help: once(() => JSON.parse(readBuilt('cli-help.json')) as CliHelp),
-  loadYaml: async () => (await import('./output/yaml-output.ts')).toYaml,
   connect: (dataDir) => new UnixTransport(join(dataDir, 'run', 'daemon.sock'), loginOf(dataDir)),
   remoteSessionStart: loginOf,
   readText,

@@ -237,7 +237,7 @@ export async function showResponse(
     return followTaskOf(session, data as string, method.command === undefined);
   }
   if (output.quiet) return exitCode.ok;
-  const machine = await machineReadableText(data, output.format, system.loadYaml);
+  const machine = await machineReadableText(data, output.format);
   if (machine !== undefined) {
     // A write that returns null prints nothing, in any output format.
     if (method.verb === 'GET' || data !== null) system.out(machine);
@@ -274,7 +274,7 @@ async function followTaskOf(session: Session, upid: string, printUpid: boolean):
   const write = output.quiet ? () => {} : isText ? system.out : system.err;
   const code = await followAndReport(session, upid, write);
   if (output.quiet) return code;
-  const machine = await machineReadableText(upid, output.format, system.loadYaml);
+  const machine = await machineReadableText(upid, output.format);
   if (machine !== undefined) system.out(machine);
   else if (printUpid) system.out(`${upid}\n`);
   return code;

@@ -16,7 +16,6 @@ export interface System {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly manifest: () => CliManifest;
   readonly help: () => CliHelp;
-  readonly loadYaml: () => Promise<(value: unknown) => string>;
   /** Connects to the API of the node whose data directory is `dataDir`. */
   readonly connect: (dataDir: string) => Transport;
   /**

@@ -199,7 +199,6 @@ export async function runTest(argv: readonly string[], options: TestRun = {}): P
     env: { LANG: 'C.UTF-8', RYOKAN_DATA: '/data' },
     manifest: () => parseManifest(formatManifest(built.manifest)),
     help: () => built.help,
-    loadYaml: async () => (await import('./output/yaml-output.ts')).toYaml,
     connect: () => new UnixTransport(socket ?? '/nonexistent/daemon.sock'),
     remoteSessionStart: () => undefined,
     readText: (path) => (path === '/data/node.json' ? '{"node":"pve1"}' : undefined),

@@ -104,7 +104,7 @@ async function followUploadTask(session: Session, response: unknown): Promise<nu
     upidNode(response) === undefined
       ? exitCode.ok
       : await followAndReport(session, response as string, write);
-  const machine = await machineReadableText(response, output.format, system.loadYaml);
+  const machine = await machineReadableText(response, output.format);
   if (machine !== undefined && !output.quiet) system.out(machine);
   return code;
 }

@@ -62,7 +62,7 @@ const ticket: LocalCommand = {
     const { data } = await session.api.call('POST', '/access/ticket', { username, password });
     const { system, output } = session;
     const shown = isRecord(data) ? data : {};
-    const machine = await machineReadableText(shown, output.format, system.loadYaml);
+    const machine = await machineReadableText(shown, output.format);
     system.out(machine ?? `${String(shown.ticket)}\n`);
     return exitCode.ok;
   },
@@ -88,7 +88,7 @@ const tokenPermissions: LocalCommand = {
     const params = { userid, ...(path === undefined ? {} : { path }) };
     const { data } = await session.api.call('GET', '/access/permissions', params);
     const { system, output } = session;
-    const machine = await machineReadableText(data, output.format, system.loadYaml);
+    const machine = await machineReadableText(data, output.format);
     system.out(machine ?? permissionTable(data, { session }) ?? '');
     return exitCode.ok;
   },

@@ -160,9 +160,7 @@ function clusterInfoCommand(
     run: async (session) => {
       const { system, output } = session;
       const cluster = await readCluster(session);
-      system.out(
-        (await machineReadableText(machine(cluster), output.format, system.loadYaml)) ?? text(cluster),
-      );
+      system.out((await machineReadableText(machine(cluster), output.format)) ?? text(cluster));
       return exitCode.ok;
     },
   };

@@ -47,7 +47,7 @@ const statusCommand: LocalCommand = {
   run: async ({ api, system, output }) => {
     const { data } = await api.call('GET', '/cluster/ha/status/current', {});
     const rows = Array.isArray(data) ? data.filter(isRecord) : [];
-    const machine = await machineReadableText(rows, output.format, system.loadYaml);
+    const machine = await machineReadableText(rows, output.format);
     system.out(
       machine ??
         [
@@ -89,7 +89,7 @@ const whatIfCommand: LocalCommand = {
     const { data } = await api.call('GET', '/cluster/ha/what-if', {
       node: singleParam(parsed, 'node') ?? '',
     });
-    const machine = await machineReadableText(data, output.format, system.loadYaml);
+    const machine = await machineReadableText(data, output.format);
     if (machine !== undefined) {
       system.out(machine);
       return exitCode.ok;

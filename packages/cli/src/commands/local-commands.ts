@@ -105,7 +105,7 @@ const versionCommand: LocalCommand = {
     const { data } = await session.api.call('GET', '/version', {});
     const version = isRecord(data) ? data : {};
     const { system, output } = session;
-    const machine = await machineReadableText(version, output.format, system.loadYaml);
+    const machine = await machineReadableText(version, output.format);
     if (machine !== undefined) system.out(machine);
     else if (output.verbose) system.out(await versionDetails(session, version));
     else system.out(`pve-manager/${version.version}/${version.repoid} (running kernel: ${release()})\n`);
@@ -142,7 +142,7 @@ const apiInfoCommand: LocalCommand = {
     'Shows the version of the storage API of Proxmox VE that corresponds to this release. Plugins written for Proxmox VE cannot be used.',
   paramHelp: {},
   run: async ({ system, output }) => {
-    const machine = await machineReadableText(pluginApi, output.format, system.loadYaml);
+    const machine = await machineReadableText(pluginApi, output.format);
     system.out(machine ?? `APIVER ${pluginApi.apiver}\nAPIAGE ${pluginApi.apiage}\n`);
     return exitCode.ok;
   },

@@ -61,7 +61,7 @@ async function printLogPage(session: Session, node: string, query: Record<string
   const { data } = await session.api.call('GET', path, { ...query, structured: '1' });
   const records = Array.isArray(data) ? data.filter(isRecord) : [];
   const entries = records.filter(({ ty }) => ty === undefined);
-  const machine = await machineReadableText(entries, output.format, system.loadYaml);
+  const machine = await machineReadableText(entries, output.format);
   const lines = records.flatMap(({ ty, t, id, pid, msg }) => {
     if (ty !== undefined) return ty === 'reboot' ? ['-- Reboot --'] : [];
     const text = `${localTime(Number(t) / 1000)} ${id}${pid === undefined ? '' : `[${pid}]`}: ${msg}`;
@@ -155,7 +155,7 @@ const timelineCommand: LocalCommand = {
       next?: string;
     };
     const lines = entries.toReversed().flatMap(timelineLines);
-    const machine = await machineReadableText(data, output.format, system.loadYaml);
+    const machine = await machineReadableText(data, output.format);
     system.out(machine ?? lines.map((line) => `${printable(line)}\n`).join(''));
     noteIfCutOff({ system }, query, next !== undefined);
     if (missing.length > 0)

@@ -85,7 +85,7 @@ export const pruneCommand: LocalCommand = {
     if (singleParam(parsed, 'dry-run') === '1') {
       const { data } = await api.call('GET', path, params);
       const rows = Array.isArray(data) ? data.filter(isRecord) : [];
-      system.out((await machineReadableText(rows, output.format, system.loadYaml)) ?? preview(rows));
+      system.out((await machineReadableText(rows, output.format)) ?? preview(rows));
       return exitCode.ok;
     }
     const { data } = await api.call('DELETE', path, params);

@@ -193,7 +193,7 @@ export async function runLs(session: Session, path: string): Promise<number> {
   const children = await childrenOf(session, path);
   if (!known && children.length === 0) throw new ApiError(501, `there is no path '${path}' in the API`);
   const rows = output.limit === undefined ? children : children.slice(0, output.limit);
-  const machine = await machineReadableText(rows, output.format, system.loadYaml);
+  const machine = await machineReadableText(rows, output.format);
   system.out(machine ?? rows.map((row) => `${pad(row.capabilities, 10)} ${row.name}\n`).join(''));
   return exitCode.ok;
 }

@@ -41,7 +41,7 @@ const listCommand: LocalCommand = {
   run: async ({ api, system, output }) => {
     const { data } = await api.call('GET', '/cluster/replication', {});
     const jobs = Array.isArray(data) ? data.filter(isRecord) : [];
-    const machine = await machineReadableText(jobs, output.format, system.loadYaml);
+    const machine = await machineReadableText(jobs, output.format);
     const lines = jobs.map(({ id, type, target, schedule, rate, disable }) =>
       row(listWidths, [
         text(id),
@@ -74,7 +74,7 @@ const statusCommand: LocalCommand = {
     const path = `/nodes/${encodeURIComponent(localNode)}/replication`;
     const { data } = await api.call('GET', path, guest === undefined ? {} : { guest });
     const jobs = Array.isArray(data) ? data.filter(isRecord) : [];
-    const machine = await machineReadableText(jobs, output.format, system.loadYaml);
+    const machine = await machineReadableText(jobs, output.format);
     const head = ['JobID', 'Enabled', 'Target', 'LastSync', 'NextSync', 'Duration', 'FailCount', 'State'];
     const lines = jobs.map((job) =>
       row(statusWidths, [

@@ -24,7 +24,7 @@ export async function printRows(
   lineOf: (row: Record<string, unknown>) => string[],
 ): Promise<number> {
   const { system, output } = session;
-  const machine = await machineReadableText(rows, output.format, system.loadYaml);
+  const machine = await machineReadableText(rows, output.format);
   const plain = { ...tableStyle(output), border: false, width: undefined };
   const style = { ...plain, header: plain.header && titles.some((title) => title !== '') };
   const columns = titles.map((title) => ({ title }));

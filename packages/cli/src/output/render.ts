@@ -113,14 +113,10 @@ export function duration(seconds: number): string {
 }
 
 /** Serializes a result as JSON or YAML. Returns undefined if the format is `text`. */
-export async function machineReadableText(
-  data: unknown,
-  format: OutputFormat,
-  loadYaml: () => Promise<(value: unknown) => string>,
-): Promise<string | undefined> {
+export async function machineReadableText(data: unknown, format: OutputFormat): Promise<string | undefined> {
   if (format === 'json') return `${JSON.stringify(data ?? null)}\n`;
   if (format === 'json-pretty') return `${JSON.stringify(data ?? null, null, 2)}\n`;
-  if (format === 'yaml') return (await loadYaml())(data ?? null);
+  if (format === 'yaml') return `---\n${(await import('yaml')).stringify(data ?? null)}`;
   return undefined;
 }
 

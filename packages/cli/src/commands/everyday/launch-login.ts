@@ -44,7 +44,7 @@ function applicationLines({ vmid, name, state, address }: LaunchedGuest): string
 export async function showLogins(session: Session, path: string, seconds: number): Promise<number> {
   const { system, output } = session;
   const guests = await waitForSsh(session, path, seconds);
-  const machine = await machineReadableText(guests, output.format, system.loadYaml);
+  const machine = await machineReadableText(guests, output.format);
   const lines = guests.map((guest) =>
     guest.application ? applicationLines(guest) : connectionLines(session, guest, guest.connection),
   );

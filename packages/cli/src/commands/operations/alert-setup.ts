@@ -52,7 +52,7 @@ export const alertSetupCommand: LocalCommand = {
     const { data } = await api.call('POST', `${base}/alerts`, params);
     const target = isRecord(data) ? String(data.target) : '';
     const say = (text: string) => output.quiet || system.out(text);
-    const machine = await machineReadableText(data, output.format, system.loadYaml);
+    const machine = await machineReadableText(data, output.format);
     if (machine !== undefined || params.test === '0') {
       say(machine ?? `Alerts go to '${target}'.\n`);
       return exitCode.ok;

@@ -14,7 +14,7 @@ const rowsOf = (value: unknown): Row[] => (Array.isArray(value) ? value.filter(i
 const cephPath = (node: string): string => `/nodes/${encodeURIComponent(node)}/ceph`;
 
 async function print({ system, output }: Session, data: unknown, text: () => string): Promise<number> {
-  if (!output.quiet) system.out((await machineReadableText(data, output.format, system.loadYaml)) ?? text());
+  if (!output.quiet) system.out((await machineReadableText(data, output.format)) ?? text());
   return exitCode.ok;
 }
 

@@ -233,9 +233,7 @@ const previewCommand = classCommand('preview', {
     'Shows how a roster file is read, the members that it gives a class, and the row of each error. Changes nothing.',
   async run({ session, params }) {
     const preview = await readPreview(session, params);
-    session.system.out(
-      (await machineReadableText(preview, session.output.format, session.system.loadYaml)) ?? '',
-    );
+    session.system.out((await machineReadableText(preview, session.output.format)) ?? '');
     await showPreview(session, preview);
     return exitCode.ok;
   },

@@ -36,7 +36,7 @@ export const cpusetsCommand: LocalCommand = {
         return list === undefined ? [] : [{ vmid: Number(vmid), cpus: parseCpus(list) }];
       })
       .sort((a, b) => a.vmid - b.vmid);
-    system.out((await machineReadableText(rows, output.format, system.loadYaml)) ?? chart(rows));
+    system.out((await machineReadableText(rows, output.format)) ?? chart(rows));
     return exitCode.ok;
   },
 };

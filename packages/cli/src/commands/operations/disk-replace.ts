@@ -83,7 +83,7 @@ export const diskReplaceCommand: LocalCommand = {
     const params = { member: String(old.member), disk };
     const { data: plan } = await api.call('GET', `${base}/replace`, params);
     if (singleParam(parsed, 'dry-run') === '1') {
-      system.out((await machineReadableText(plan, output.format, system.loadYaml)) ?? planText(plan));
+      system.out((await machineReadableText(plan, output.format)) ?? planText(plan));
       return exitCode.ok;
     }
     const answer =

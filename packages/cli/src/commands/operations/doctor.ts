@@ -41,9 +41,7 @@ export const doctorCommand: LocalCommand = {
     const report = await fetchReport(session, singleParam(parsed, 'refresh') === '1');
     const { system, output } = session;
     if (!output.quiet)
-      system.out(
-        (await machineReadableText(report, output.format, system.loadYaml)) ?? textOf(report, output.verbose),
-      );
+      system.out((await machineReadableText(report, output.format)) ?? textOf(report, output.verbose));
     return exitCodes[report.status];
   },
 };

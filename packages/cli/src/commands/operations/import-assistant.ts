@@ -111,9 +111,7 @@ const plan = command('plan', {
       system.err('checking the guests and reading from their disks\n');
     const plans = (await api.call('POST', `${base}/sources/${segment(source)}/plan`, params))
       .data as ImportGuestPlan[];
-    system.out(
-      (await machineReadableText(plans, output.format, system.loadYaml)) ?? plans.map(planText).join('\n'),
-    );
+    system.out((await machineReadableText(plans, output.format)) ?? plans.map(planText).join('\n'));
     return plans.every(({ ready }) => ready) ? exitCode.ok : exitCode.refused;
   },
 });
@@ -133,7 +131,7 @@ async function follow(
   shown?: string,
 ): Promise<number> {
   const { system, output } = session;
-  system.out((await machineReadableText(ids, output.format, system.loadYaml)) ?? `${ids.join('\n')}\n`);
+  system.out((await machineReadableText(ids, output.format)) ?? `${ids.join('\n')}\n`);
   if (session.rawOptions.detach === '1') return exitCode.ok;
   const note = output.quiet ? () => {} : system.err;
   note("Ctrl-C ends only the wait. 'ryokan import queue' shows the progress.\n");

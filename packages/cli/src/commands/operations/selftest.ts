@@ -59,7 +59,7 @@ export const selftestCommand: LocalCommand = {
 };
 
 async function print({ system, output }: Session, data: unknown, text: string): Promise<number> {
-  if (!output.quiet) system.out((await machineReadableText(data, output.format, system.loadYaml)) ?? text);
+  if (!output.quiet) system.out((await machineReadableText(data, output.format)) ?? text);
   return exitCode.ok;
 }
 

@@ -93,6 +93,6 @@ export async function finishStackLaunch(
     guests.map(async (guest) => ({ ...guest, services: await readServices(session, guest) })),
   );
   const texts = rows.map((row) => `${guestLabel(row)} is running:\n${serviceTable(session, row.services)}`);
-  system.out((await machineReadableText(rows, output.format, system.loadYaml)) ?? texts.join('\n'));
+  system.out((await machineReadableText(rows, output.format)) ?? texts.join('\n'));
   return code;
 }
