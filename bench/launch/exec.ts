@@ -18,8 +18,8 @@ import {
   spread,
 } from '../lib/figure.ts';
 
-const execRounds = 15;
-const copyRounds = 3;
+const execRounds = 25;
+const copyRounds = 5;
 const maxOverheadMs = 100;
 const maxRatio = 1.3;
 const largeMib = Number(process.env.RYOKAN_BENCH_MIB ?? 1024);

@@ -21,3 +21,14 @@ export async function pipeFactory(): Promise<() => Pipe> {
     return { readEnd, writeEnd };
   };
 }
+
+/** F_SETPIPE_SZ */
+const setPipeSize = 1031;
+
+const fcntl = nativeLibrary('libc.so.6', (library) => library.func('int fcntl(int file, int command, ...)'));
+
+/** Resolves with a function that sets the buffer size of a pipe or FIFO. If the kernel refuses, the size stays at 64 KiB. */
+export async function pipeResizer(): Promise<(file: number, bytes: number) => void> {
+  const control = await fcntl();
+  return (file, bytes) => void control(file, setPipeSize, 'int', bytes);
+}

@@ -8,19 +8,29 @@ import type { CommandClient } from '../../../console/command-stream.ts';
 import type { GuestType } from '../../../guests/core/guest-store.ts';
 import { runInGuest } from '../../../guests/exec/run.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
+import { pipeResizer } from '../../../host/native/pipe.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 type Params = ParamsOf<typeof lxcExec>;
 
+/** With the default of 64 KiB, the sender and the receiver take turns instead of running in parallel. */
+const fifoBytes = 1024 ** 2;
+
 /** With a FIFO, the data of a copy on this node does not pass through the daemon. The caller holds its other end. */
-function openFifo({ fifo, file = '' }: Params, call: Call): number | undefined {
+async function openFifo({ fifo, file = '' }: Params, call: Call): Promise<number | undefined> {
   if (fifo === undefined) return undefined;
+  const resize = await pipeResizer();
   if (!call.isRoot || call.remote !== 'local' || !statSync(file, { throwIfNoEntry: false })?.isFIFO())
     throw new ParameterError({
       fifo: msg`[backup.noStdout] option is only allowed on the command line interface`,
     });
-  return openSync(file, (fifo === 'stdin' ? constants.O_RDONLY : constants.O_WRONLY) | constants.O_NONBLOCK);
+  const end = openSync(
+    file,
+    (fifo === 'stdin' ? constants.O_RDONLY : constants.O_WRONLY) | constants.O_NONBLOCK,
+  );
+  resize(end, fifoBytes);
+  return end;
 }
 
 export function execHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -35,7 +45,7 @@ export function execHandlers(table: HandlerTable, services: DaemonServices): voi
     const { vmid, command, terminal } = params;
     requireCommands(type, params);
     const { commandStream, runOnTerminal } = await import('../../../console/command-stream.ts');
-    const fifo = openFifo(params, call);
+    const fifo = await openFifo(params, call);
     const settings = { asProgram: params['as-program'], usesBusybox: params.busybox };
     const run = async (client: CommandClient) => {
       const { attach } = requireCommands(type, params);
