@@ -2,8 +2,10 @@
  * Builds the CLI as one minified CommonJS file, which starts 8 ms faster than an ES module. Also emits the
  * YAML library as a separate file and generates two manifests from the method registry.
  */
+import { hash } from 'node:crypto';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { Script } from 'node:vm';
 import type { BuildOptions, Plugin } from 'esbuild';
 import type { BuiltManifest } from './src/manifest-build.ts';
 import { formatManifest } from './src/manifest-file.ts';
@@ -38,34 +40,54 @@ const common = {
 } as const satisfies BuildOptions;
 
 /**
- * Writes cli.cjs, cli-yaml.cjs, cli-manifest.json and cli-help.json, each atomically. Errors from esbuild
- * propagate to the caller.
+ * Writes cli.cjs, cli-main.js with its cache, cli-yaml.cjs, cli-manifest.json and cli-help.json, each atomically.
+ * Errors from esbuild propagate to the caller.
  */
 export async function buildCli(request: CliBuild): Promise<void> {
   const { outdir } = request;
-  const [programs, { manifest, help }] = await Promise.all([bundlePrograms(request), readRegistry(request)]);
+  const [programs, main, { manifest, help }] = await Promise.all([
+    bundlePrograms(request),
+    bundleMain(request),
+    readRegistry(request),
+  ]);
   mkdirSync(outdir, { recursive: true });
   writeFileAtomically(join(outdir, 'cli-manifest.json'), formatManifest(manifest));
   writeFileAtomically(join(outdir, 'cli-help.json'), JSON.stringify(help));
+  writeFileAtomically(join(outdir, 'cli-main.js'), main.source);
+  writeFileAtomically(join(outdir, 'cli-main.cache'), main.cache);
   for (const file of programs) writeFileAtomically(file.path, file.contents, 0o755);
+}
+
+const commonJs = {
+  ...common,
+  minify: true,
+  format: 'cjs',
+  // Compile `import()` to `require()`, so that Node.js does not have to initialize its ES module loader.
+  supported: { 'dynamic-import': false },
+} as const satisfies BuildOptions;
+
+/** Returns the two files that src/loader.ts reads. */
+async function bundleMain({ folder }: CliBuild): Promise<{ source: string; cache: Buffer }> {
+  const { build } = await import('esbuild');
+  const entryPoints = [join(folder, 'src/main.ts')];
+  const { outputFiles } = await build({ ...commonJs, entryPoints, plugins: [separateYaml] });
+  const code = outputFiles[0]?.text ?? '';
+  const firstLine = `// ${hash('sha256', code)}\n`;
+  const source = `${firstLine}(function(require,__dirname){${code}})\n`;
+  return { source, cache: Buffer.concat([Buffer.from(firstLine), new Script(source).createCachedData()]) };
 }
 
 async function bundlePrograms({ folder, outdir }: CliBuild) {
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
-    ...common,
-    entryPoints: { 'cli-yaml': 'yaml', cli: join(folder, 'src/main.ts') },
+    ...commonJs,
+    entryPoints: { 'cli-yaml': 'yaml', cli: join(folder, 'src/loader.ts') },
     absWorkingDir: folder,
     outdir,
     outExtension: { '.js': '.cjs' },
-    minify: true,
-    format: 'cjs',
-    // Compile `import()` to `require()`, so that Node.js does not have to initialize its ES module loader.
-    supported: { 'dynamic-import': false },
     // The file must be executable because bin/ contains a symlink to it for each command name. Without `--`,
     // Node.js takes --env-file for itself.
     banner: { js: `#!/usr/bin/env -S node --\n${versionCheck}\n${networkDefaults}` },
-    plugins: [separateYaml],
   });
   return outputFiles;
 }
@@ -89,9 +111,7 @@ async function readRegistry({ folder, version }: CliBuild): Promise<BuiltManifes
 const separateYaml: Plugin = {
   name: 'separate-yaml',
   setup: (build) => {
-    build.onResolve({ filter: /^yaml$/ }, ({ kind }) =>
-      kind === 'entry-point' ? undefined : { path: './cli-yaml.cjs', external: true },
-    );
+    build.onResolve({ filter: /^yaml$/ }, () => ({ path: './cli-yaml.cjs', external: true }));
   },
 };
 

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 export type ProgramFiles = ReadonlyMap<string, string>;
 
 const programs =
-  /^(?:ryokan(?:-[a-z]+)?|(?!part-)[\w-]+\.c?js|cli-\w+\.json|package\.json|version|\.server-stamp)$/;
+  /^(?:ryokan(?:-[a-z]+)?|(?!part-)[\w-]+\.c?js|cli-\w+\.(?:json|cache)|package\.json|version|\.server-stamp)$/;
 
 /** The native modules, which the build cannot bundle, and the packages that they load. */
 const nativeModules = ['@koromix/koffi-linux-x64', '@lydell/node-pty', '@lydell/node-pty-linux-x64', 'koffi'];

@@ -1,6 +1,6 @@
 /** Tests the built CLI as a real process: invoked through a symlink, on a terminal and in a pipeline. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -75,7 +75,17 @@ describe('built CLI', () => {
   });
 
   it('contains no schemas, whose construction would delay every command', () => {
-    expect(readFileSync(join(folder, 'dist', 'cli.cjs'), 'utf8').includes('TypeBox')).toBe(false);
+    expect(readFileSync(join(folder, 'dist', 'cli-main.js'), 'utf8').includes('TypeBox')).toBe(false);
+  });
+
+  it('ignores the code cache of another build with the same length, and runs without one', async () => {
+    const other = join(folder, 'other');
+    cpSync(join(folder, 'dist'), other, { recursive: true });
+    const { length } = readFileSync(join(other, 'cli-main.js'), 'utf8');
+    writeFileSync(join(other, 'cli-main.js'), "// other\n(() => console.log('other'))".padEnd(length));
+    expect((await run('other/cli.cjs', '--version')).out).toBe('other\n');
+    rmSync(join(other, 'cli-main.cache'));
+    expect((await run('other/cli.cjs', '--version')).out).toBe('other\n');
   });
 
   it('reports a Node.js that is too old in one line', async () => {

@@ -1,5 +1,6 @@
 /** `ryokan exec` runs a command in a guest, without a network or a login. */
 
+import { isatty } from 'node:tty';
 import type { ParamValues } from '../../arguments.ts';
 import { UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
@@ -10,8 +11,7 @@ import { guestHelp, guestSpec } from './guest-command.ts';
 import { GuestProcess, writerOf } from './guest-stream.ts';
 
 /** Returns true if `execInGuest` gives the command a terminal. */
-export const getsTerminal = ({ type }: GuestRow): boolean =>
-  type === 'lxc' && process.stdin.isTTY === true && process.stdout.isTTY === true;
+export const getsTerminal = ({ type }: GuestRow): boolean => type === 'lxc' && isatty(0) && isatty(1);
 
 /** Connects the command to the standard streams of this process, and returns its exit code. */
 export async function execInGuest(
@@ -20,15 +20,16 @@ export async function execInGuest(
   argv: readonly string[],
   options: ParamValues = {},
 ): Promise<number> {
-  const { stdin, stdout, stderr } = process;
   const hasTerminal = getsTerminal(guest);
-  const isTyped = hasTerminal || (guest.type === 'qemu' && stdin.isTTY);
+  const isTyped = hasTerminal || (guest.type === 'qemu' && isatty(0));
   const command = await GuestProcess.start(
     session,
     guest,
     argv,
     isTyped ? { ...options, terminal: '1' } : options,
   );
+  // Node.js creates these streams on first use, which can take 5 ms. The command is already starting.
+  const { stdin, stdout, stderr } = process;
   const resize = () => command.resize(stdout.columns, stdout.rows);
   if (hasTerminal) {
     // Node.js restores the terminal's mode when it exits, also after a signal.
