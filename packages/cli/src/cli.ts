@@ -107,6 +107,7 @@ function findCommand(system: System, group: string, words: readonly string[]): R
     const rest = words.slice(count);
     const local = localCommands.find((candidate) => candidate.spec.words === name);
     if (local) return { spec: specOf(manifest, local), rest, local };
+    if (!manifest.commands.includes(name) && !manifest.aliases.includes(name)) continue;
     const method = manifest.methods.find(
       (candidate) => candidate.command === name || candidate.aliases?.includes(name),
     );

@@ -25,7 +25,13 @@ export function buildCliManifest(methods: readonly Method[], version: string): B
   const shared = new SharedDefs();
   const cliMethods = methods.map((method) => cliMethod(method, shared));
   return {
-    manifest: { version, defs: shared.defs, methods: cliMethods },
+    manifest: {
+      version,
+      commands: cliMethods.flatMap(({ command }) => command ?? []),
+      aliases: cliMethods.flatMap(({ aliases }) => aliases ?? []),
+      defs: shared.defs,
+      methods: cliMethods,
+    },
     help: { defs: shared.help, methods: methods.map((method) => method.description) },
   };
 }

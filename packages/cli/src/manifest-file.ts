@@ -1,12 +1,13 @@
 /**
  * File format of the manifest. A command needs the details of only a few methods, and parsing all of them would take
- * 10 ms. The file is one JSON document, but the details of each method are on a line of their own, which is parsed on
- * first use.
+ * 10 ms. The file is one JSON document, whose first line has the command names. The list of methods and the details of
+ * each method are on lines of their own, which are parsed on first use.
  */
 import type { CliManifest, CliMethod } from './manifest.ts';
 
 type Details = Pick<CliMethod, 'params' | 'result'>;
-type FirstLine = Omit<CliManifest, 'methods'> & {
+type FirstLine = Omit<CliManifest, 'defs' | 'methods'>;
+type SecondLine = Pick<CliManifest, 'defs'> & {
   readonly methods: readonly Omit<CliMethod, keyof Details>[];
 };
 
@@ -33,19 +34,34 @@ class LazyDetails implements Details {
   }
 }
 
-export function formatManifest(manifest: CliManifest): string {
-  const methods = manifest.methods.map(({ params: _params, result: _result, ...method }) => method);
-  const details = manifest.methods.map(({ params, result }) => JSON.stringify({ params, result }));
-  const head = JSON.stringify({ ...manifest, methods } satisfies FirstLine).slice(0, -1);
-  return `${head},"details":[\n${details.join(',\n')}\n]}`;
+export function formatManifest({ defs, methods, ...head }: CliManifest): string {
+  const summaries = methods.map(({ params: _params, result: _result, ...method }) => method);
+  const details = methods.map(({ params, result }) => JSON.stringify({ params, result }));
+  const parts = [head, { defs, methods: summaries } satisfies SecondLine].map((part) =>
+    JSON.stringify(part).slice(1, -1),
+  );
+  return `{${parts.join('\n,')}\n,"details":[\n${details.join(',\n')}\n]}`;
+}
+
+function parseMethods(text: string): Pick<CliManifest, 'defs' | 'methods'> {
+  const [, second = '', , ...details] = text.split('\n');
+  const { defs, methods } = JSON.parse(`{${second.slice(1)}}`) as SecondLine;
+  return {
+    defs,
+    methods: methods.map((method, index) => Object.assign(new LazyDetails(details[index] ?? ''), method)),
+  };
 }
 
 export function parseManifest(text: string): CliManifest {
-  const lines = text.split('\n');
-  const { version, defs, methods } = JSON.parse(`${lines[0]}]}`) as FirstLine;
+  let parsed: ReturnType<typeof parseMethods> | undefined;
+  const rest = () => (parsed ??= parseMethods(text));
   return {
-    version,
-    defs,
-    methods: methods.map((method, index) => Object.assign(new LazyDetails(lines[index + 1] ?? ''), method)),
+    ...(JSON.parse(`${text.slice(0, text.indexOf('\n'))}}`) as FirstLine),
+    get defs() {
+      return rest().defs;
+    },
+    get methods() {
+      return rest().methods;
+    },
   };
 }

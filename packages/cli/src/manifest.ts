@@ -53,6 +53,9 @@ export interface CliMethod {
 
 export interface CliManifest {
   readonly version: string;
+  /** The command names and aliases of all methods. A hand-written command needs no other part of the manifest. */
+  readonly commands: readonly string[];
+  readonly aliases: readonly string[];
   readonly defs: readonly ParamDef[];
   readonly methods: readonly CliMethod[];
 }

@@ -245,11 +245,7 @@ export const localCommands: readonly LocalCommand[] = [
 /**
  * Returns the distinct first words of all commands. These are the names under which the CLI can be invoked.
  */
-export function commandGroups(manifest: Pick<Session['manifest'], 'methods'>): string[] {
-  const words = [
-    ...manifest.methods.flatMap((method) => (method.command === undefined ? [] : [method.command])),
-    ...localCommands.map((command) => command.spec.words),
-    'pvesh',
-  ];
+export function commandGroups(manifest: Pick<Session['manifest'], 'commands'>): string[] {
+  const words = [...manifest.commands, ...localCommands.map((command) => command.spec.words), 'pvesh'];
   return [...new Set(words.map((commandName) => commandName.split(' ')[0] as string))].sort();
 }

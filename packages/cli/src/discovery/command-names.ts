@@ -8,13 +8,10 @@ import type { CliManifest } from '../manifest.ts';
 import type { System } from '../system.ts';
 import { programCommands } from './program-commands.ts';
 
-export const commandNames = ({ methods }: CliManifest): string[] => [
-  ...methods.flatMap(({ command }) => command ?? []),
+export const commandNames = ({ commands }: CliManifest): string[] => [
+  ...commands,
   ...[...localCommands, ...pveshCommands].map(({ spec }) => spec.words),
 ];
-
-export const aliasNames = ({ methods }: CliManifest): string[] =>
-  methods.flatMap(({ aliases }) => aliases ?? []);
 
 /** Only the commands that Proxmox VE has can be abbreviated. */
 export function expandAbbreviations(
@@ -23,7 +20,7 @@ export function expandAbbreviations(
   words: readonly string[],
 ): readonly string[] {
   if (group === 'ryokan') return words;
-  return expandCommandWords([group, ...words], commandNames(manifest), aliasNames(manifest)).slice(1);
+  return expandCommandWords([group, ...words], commandNames(manifest), manifest.aliases).slice(1);
 }
 
 /** Words that other tools use for the everyday commands. Their spelling is too different for `nearest`. */
@@ -43,7 +40,7 @@ export function unknownCommand(system: System, group: string, words: readonly st
   const manifest = system.manifest();
   const names = new Set([
     ...commandNames(manifest),
-    ...aliasNames(manifest),
+    ...manifest.aliases,
     ...commandGroups(manifest).map((name) => `ryokan ${name}`),
     ...programCommands(system).map(({ name }) => name),
     `${group} help`,

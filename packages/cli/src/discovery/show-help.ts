@@ -7,7 +7,7 @@ import { exitCode } from '../errors.ts';
 import { commandHelp, commonHelp, type DescribedCommand, groupHelp, synopsis } from '../help.ts';
 import type { CliManifest } from '../manifest.ts';
 import type { System } from '../system.ts';
-import { aliasNames, commandNames, expandAbbreviations, unknownCommand } from './command-names.ts';
+import { commandNames, expandAbbreviations, unknownCommand } from './command-names.ts';
 
 export const isHelp = (word: string): boolean => ['help', '--help', '-help', '-h', '-?'].includes(word);
 
@@ -24,7 +24,7 @@ export function helpTopic(
   const at = words.findIndex((word, i) => isHelp(word) || (i === 0 && /^h(el?)?$/.test(word)));
   if (at < 0) return undefined;
   const before = [group, ...words.slice(0, at), ''].join(' ');
-  const isComplete = [...commandNames(manifest), ...aliasNames(manifest)].some((name) =>
+  const isComplete = [...commandNames(manifest), ...manifest.aliases].some((name) =>
     before.startsWith(`${name} `),
   );
   return isComplete ? undefined : words.filter((_, i) => i !== at);
