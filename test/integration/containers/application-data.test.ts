@@ -3,7 +3,8 @@
  *
  * @module-tag safety
  */
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
@@ -11,6 +12,7 @@ import { type DockerRegistry, startDockerRegistry } from '../../support/containe
 import { busyboxApplication, serve } from '../../support/images/busybox-application.ts';
 import { SmallFileSystem } from '../../support/storage/small-file-system.ts';
 
+let disk: SmallFileSystem;
 let lab: ContainerLab;
 let registry: DockerRegistry;
 
@@ -29,12 +31,16 @@ const archiveOf = (volid: string) =>
   join(lab.node.dataDir, 'storage/template/cache', volid.split('/')[1] ?? '');
 
 beforeAll(async () => {
+  // The node does not see later mounts.
+  disk = new SmallFileSystem(join(tmpdir(), `ry-small-${process.pid}`), 100);
   lab = await openContainerLab('appdata');
   registry = await startDockerRegistry({ enter: lab.node.prefix });
 }, 300_000);
 afterAll(async () => {
   await registry?.stop();
   await lab?.close();
+  disk?.remove();
+  await rm(disk.path, { recursive: true });
 });
 
 test('launches with an env file, a user, a port and a file of the node', async () => {
@@ -113,23 +119,18 @@ test('keeps deleted files deleted through updates, and names those that the imag
   await lab.power(111, 'stop');
 }, 300_000);
 
-test.for([0, 1, 3, 6])('names a storage that fills up during an update (%i MiB free)', async (freeMib) => {
-  const disk = new SmallFileSystem(join(lab.folder, `small${freeMib}`), 100);
-  const [storage, vmid] = [`small${freeMib}`, 130 + freeMib];
-  onTestFinished(async () => {
-    disk.release();
-    await lab.node.cliWith({ okCodes: [0, 255] }, 'pct', 'destroy', String(vmid), '--force', '1');
-    await cli(`pvesm remove ${storage}`);
-    disk.remove();
-  });
-  await lab.node.addStorage({ storage, type: 'dir', path: disk.path, content: 'rootdir' });
-  const ostemplate = await busyboxApplication(lab, 'small', serve);
-  await lab.create(vmid, { ostemplate, rootfs: `${storage}:0.1` });
-  const large = await busyboxApplication(lab, 'large', serve, { 'etc/large': 'x'.repeat(8 * 1024 ** 2) });
-  const before = await lab.config(vmid);
-  disk.fill(freeMib * 1024 ** 2);
-  expect(await failing(`update-image ${vmid} ${large}`)).toContain(`the storage '${storage}' is full. Free`);
-  expect(await lab.config(vmid)).toEqual(before);
+test('names the storage if it is full, or fills up during an update', async () => {
+  await lab.node.addStorage({ storage: 'small', type: 'dir', path: disk.path, content: 'rootdir' });
+  await lab.create(130, { ostemplate: await busyboxApplication(lab, 'small', serve), rootfs: 'small:0.1' });
+  onTestFinished(async () => void (await cli('pct destroy 130 --force 1')));
+  const large = await busyboxApplication(lab, 'large', serve, { 'etc/large': 'x'.repeat(16 * 1024 ** 2) });
+  const before = await lab.config(130);
+  for (const freeMib of [0, 1, 3, 8]) {
+    disk.fill(freeMib * 1024 ** 2);
+    const output = await failing(`update-image 130 ${large}`).finally(() => disk.release());
+    expect.soft(output).toContain("the storage 'small' is full. Free");
+    expect(await lab.config(130)).toEqual(before);
+  }
 });
 
 test('gives a catalog image its volumes, and checks for a newer one without fetching the manifest', async () => {

@@ -105,7 +105,9 @@ test('names the storage if it is full, before it writes to the guest', options, 
   await inGuest('sync -f .');
   const { bavail, bsize } = await statfs(disk.path);
   await run('fallocate', ['--length', String(bavail * bsize - 32 * 1024 ** 2), filler]);
-  expect((await site.attempt('update-image site')).stderr).toContain("the storage 'small' is full. Free");
+  expect((await site.attempt('apply site --pull --snapshot 0')).stderr).toContain(
+    "the storage 'small' is full. Free",
+  );
 });
 
 test('keeps the data and the variables of --env, and drops a deleted override file', options, async () => {
