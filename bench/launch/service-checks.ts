@@ -21,7 +21,7 @@ const guestCount = 50;
 const maxPercent = 2;
 const idleSeconds = 20;
 /** Each kind is measured for one of its intervals, in which every check runs once. */
-const kinds = [
+const kinds: readonly { name: string; change: Record<string, string>; seconds: number }[] = [
   { name: 'HTTP checks', change: { check: 'http:80/ok' }, seconds: 30 },
   { name: 'stacks', change: { delete: 'check' }, seconds: guestCount * commandSpacingSeconds },
 ];

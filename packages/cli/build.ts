@@ -66,7 +66,7 @@ const commonJs = {
   supported: { 'dynamic-import': false },
 } as const satisfies BuildOptions;
 
-/** Returns the two files that src/loader.ts reads. */
+/** Returns the two files that src/bin/loader.ts reads. */
 async function bundleMain({ folder }: CliBuild): Promise<{ source: string; cache: Buffer }> {
   const { build } = await import('esbuild');
   const entryPoints = [join(folder, 'src/main.ts')];
@@ -81,7 +81,7 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
     ...commonJs,
-    entryPoints: { 'cli-yaml': 'yaml', cli: join(folder, 'src/loader.ts') },
+    entryPoints: { 'cli-yaml': 'yaml', cli: join(folder, 'src/bin/loader.ts') },
     absWorkingDir: folder,
     outdir,
     outExtension: { '.js': '.cjs' },

@@ -5,7 +5,7 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { defaultStackWaitSeconds, type stackApply } from '@ryokan/api/methods/guests/stacks.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
-import { assertStoragesNotFull, explainingFullStorage } from '../../guests/core/full-storage.ts';
+import { assertStoragesNotFull, explainingFullStorage } from '../../guests/core/free-space.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { readStackRecord } from '../../guests/image-update-record.ts';
 import { runScript, type Stack } from '../../guests/stack/commands.ts';

@@ -11,7 +11,7 @@ import { syncFileSystem, withRepeatedFlush } from '../../../host/native/write-ba
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
-import { explainingFullStorage } from '../../core/full-storage.ts';
+import { explainingFullStorage } from '../../core/free-space.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
 import { assertNoWriteConflict } from '../../core/snapshots/shared-disks.ts';
 import { lxcRunPaths } from '../run-paths.ts';

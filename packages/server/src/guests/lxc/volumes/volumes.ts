@@ -17,7 +17,7 @@ import type { StorageCapabilities } from '../../../storage/core/driver.ts';
 import { assertAttachable } from '../../../storage/deletion/foreign-volumes.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
-import { explainingFullStorage } from '../../core/full-storage.ts';
+import { explainingFullStorage } from '../../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { allocateWithinQuota, recordVolumeSize } from '../../core/quota/reserve.ts';
 import type { ContainerTree } from '../setup/tree.ts';

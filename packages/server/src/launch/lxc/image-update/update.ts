@@ -17,7 +17,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { withNodeBackupLock } from '../../../backup/take/node-lock.ts';
 import { settleCopyUndo } from '../../../guests/core/copy/undo-names.ts';
 import { addUnused, dropVolume, moveToVolume } from '../../../guests/core/copy/volume-switch.ts';
-import { explainingFullStorage } from '../../../guests/core/full-storage.ts';
+import { explainingFullStorage } from '../../../guests/core/free-space.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { assertGuestUnlocked, updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import { handleGuestExit } from '../../../guests/core/on-exit.ts';
