@@ -1,25 +1,17 @@
 /** API methods for jobs that start or shut down guests on a schedule. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Format, Null, Type } from '../../schema/types.ts';
-import { snapshotJob, snapshotJobUpdate } from './snapshot-jobs.ts';
+import { id, jobChange, jobFields, jobSettings } from './guest-job.ts';
 
 const Optional = Type.Optional;
 const base = '/cluster/jobs/power';
-const shared = snapshotJobUpdate.params.properties;
-const { id, vmid, all, pool, tags, exclude, schedule, enabled, comment } = shared;
 /** The required privileges depend on the job's guests. */
 const common = { permission: { user: 'all' }, extension: true } as const;
 
 const action = Enum(['start', 'shutdown'], { description: 'What the job does with its guests.' });
 const settings = {
-  schedule,
+  ...jobSettings,
   class: Optional(Format('pve-poolid', { description: 'Select the guests of this class.' })),
-  vmid,
-  all,
-  pool,
-  tags,
-  exclude,
-  node: Optional(Format('pve-node', { description: 'Only the guests on this node.' })),
   timeout: Optional(
     Type.Integer({
       minimum: 1,
@@ -34,11 +26,8 @@ const settings = {
       description: 'Power off the guests that do not shut down in time. Required for guests under HA.',
     }),
   ),
-  enabled,
-  comment,
 };
 
-const { retention: _retention, 'repeat-missed': _repeat, ...jobFields } = snapshotJob.returns.properties;
 const Job = Type.Object({
   ...jobFields,
   action: Optional(Type.String()),
@@ -99,8 +88,7 @@ export const powerJobUpdate = defineMethod({
     id,
     action: Optional(action),
     ...settings,
-    delete: shared.delete,
-    digest: shared.digest,
+    ...jobChange,
   }),
   returns: Null(),
   cli: { command: 'ryokan power-job set', args: ['id'] },

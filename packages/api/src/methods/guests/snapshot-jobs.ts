@@ -3,26 +3,19 @@ import { defineMethod } from '../../method.ts';
 import { PropertyString } from '../../schema/property-string.ts';
 import { PruneBackups } from '../../schema/storage-options.ts';
 import { Bit, Enum, Format, Node, Null, Texts, Type, Vmid } from '../../schema/types.ts';
-import { backupJobRuns, backupJobUpdate, startedBy } from '../backup/backup-jobs.ts';
+import { backupJobUpdate, startedBy } from '../backup/backup-jobs.ts';
+import { id, jobChange, jobFields, jobSelection, jobSettings } from './guest-job.ts';
 
 const Optional = Type.Optional;
 const base = '/cluster/jobs/snapshot';
 const audits = { perm: '/', privs: ['Sys.Audit'] } as const;
 const modifies = { perm: '/', privs: ['Sys.Modify'] } as const;
-const shared = backupJobUpdate.params.properties;
 
-const id = Format('pve-configid', { maxLength: 64, description: 'Job ID.' });
 const retention = PropertyString(PruneBackups, {
   description: 'Which snapshots of the job each guest keeps, such as keep-last=6,keep-daily=7.',
 });
 const selection = {
-  vmid: shared.vmid,
-  all: Optional(Type.Boolean({ default: false, description: 'Select all guests.' })),
-  pool: Optional(Format('pve-poolid', { description: 'Select the guests of this pool.' })),
-  tags: Optional(
-    Format('pve-tag-list', { description: 'Select the guests with at least one of these tags.' }),
-  ),
-  exclude: shared.exclude,
+  ...jobSelection,
   node: Optional(
     Format('pve-node', {
       description: 'Only the guests on this node, and those that have left it with snapshots of the job.',
@@ -30,32 +23,12 @@ const selection = {
   ),
 };
 const settings = {
+  ...jobSettings,
   ...selection,
-  schedule: shared.schedule,
-  enabled: shared.enabled,
-  'repeat-missed': shared['repeat-missed'],
-  comment: shared.comment,
+  'repeat-missed': backupJobUpdate.params.properties['repeat-missed'],
 };
 
-const text = Optional(Type.String());
-const Job = Type.Object({
-  id: Type.String(),
-  enabled: Bit(),
-  all: Bit(),
-  'repeat-missed': Bit(),
-  schedule: text,
-  retention: text,
-  vmid: text,
-  pool: text,
-  tags: text,
-  exclude: text,
-  node: text,
-  comment: text,
-  digest: Type.String(),
-  'next-run': Optional(Type.Integer({ renderer: 'timestamp', description: 'Seconds since the epoch.' })),
-  status: Optional(backupJobRuns.returns.items.properties.status),
-  runs: backupJobRuns.returns,
-});
+const Job = Type.Object({ ...jobFields, 'repeat-missed': Bit(), retention: Optional(Type.String()) });
 
 export const snapshotJobs = defineMethod({
   id: 'snapshotJob.list',
@@ -108,8 +81,7 @@ export const snapshotJobUpdate = defineMethod({
     id,
     ...settings,
     retention: Optional(retention),
-    delete: shared.delete,
-    digest: Optional(Type.String({ maxLength: 64, description: 'Fail if the job has another digest.' })),
+    ...jobChange,
   }),
   returns: Null(),
   permission: modifies,

@@ -1,35 +1,24 @@
 /** API methods for jobs that update guests on a schedule. */
 import { defineMethod } from '../../method.ts';
-import { Bit, Format, Null, Type } from '../../schema/types.ts';
+import { Bit, Null, Type } from '../../schema/types.ts';
+import { id, jobChange, jobFields, jobSettings } from './guest-job.ts';
 import { updateOptions } from './guest-updates.ts';
-import { snapshotJob, snapshotJobUpdate } from './snapshot-jobs.ts';
 
 const Optional = Type.Optional;
 const base = '/cluster/jobs/update';
 const audits = { permission: { perm: '/', privs: ['Sys.Audit'] }, extension: true } as const;
 const modifies = { permission: { perm: '/', privs: ['Sys.Modify'] }, extension: true } as const;
-const shared = snapshotJobUpdate.params.properties;
-const { id, vmid, all, pool, tags, exclude, schedule, enabled, comment } = shared;
 
 const settings = {
-  schedule,
-  vmid,
-  all,
-  pool,
-  tags,
-  exclude,
-  node: Optional(Format('pve-node', { description: 'Only the guests on this node.' })),
+  ...jobSettings,
   'check-only': Optional(
     Type.Boolean({ default: false, description: 'Only find the pending updates, and install nothing.' }),
   ),
   ...updateOptions,
-  enabled,
-  comment,
 };
 
-const { retention: _retention, 'repeat-missed': _repeat, ...fields } = snapshotJob.returns.properties;
 const Job = Type.Object({
-  ...fields,
+  ...jobFields,
   'check-only': Bit(),
   reboot: Bit(),
   wait: Optional(Type.Integer()),
@@ -82,7 +71,7 @@ export const updateJobUpdate = defineMethod({
   dryRun: 'documents',
   path: `${base}/{id}`,
   description: 'Changes an update job.',
-  params: Type.Object({ id, ...settings, delete: shared.delete, digest: shared.digest }),
+  params: Type.Object({ id, ...settings, ...jobChange }),
   returns: Null(),
   cli: { command: 'ryokan update-job set', args: ['id'] },
 });
