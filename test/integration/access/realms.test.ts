@@ -1,34 +1,15 @@
-/**
- * Tests directory realms (types `ldap` and `ad`) against a real OpenLDAP server, covering login, sync and
- * error handling.
- */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+/** Tests logins to directory realms (types `ldap` and `ad`) and their errors against a real OpenLDAP server. */
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Attribute, Change } from 'ldapts';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { readUserConfig } from '../../../packages/server/src/access/access-documents.ts';
-import {
-  type AccessService,
-  createAccessService,
-} from '../../../packages/server/src/access/access-service.ts';
-import { changeAcl } from '../../../packages/server/src/access/acl.ts';
-import { createToken } from '../../../packages/server/src/access/auth/api-token.ts';
+import { describe, expect, it } from 'vitest';
 import { realmTlsCheck } from '../../../packages/server/src/access/health.ts';
-import { initializeAccess } from '../../../packages/server/src/access/initialize.ts';
 import {
   checkDirectoryPassword,
   checkStoredDirectory,
 } from '../../../packages/server/src/access/realms/directory/login.ts';
 import { checkDirectory } from '../../../packages/server/src/access/realms/directory/read.ts';
 import { directorySettings } from '../../../packages/server/src/access/realms/directory/settings.ts';
-import {
-  previewSync,
-  type SyncRequest,
-  storedDirectory,
-  syncOptions,
-  syncRealm,
-} from '../../../packages/server/src/access/realms/directory/sync.ts';
+import { storedDirectory } from '../../../packages/server/src/access/realms/directory/sync.ts';
 import {
   changeRealm,
   createRealm,
@@ -37,82 +18,26 @@ import {
   requireRealm,
   setRealmSecret,
 } from '../../../packages/server/src/access/realms/realm-config.ts';
-import { changeUser, createGroup, createUser } from '../../../packages/server/src/access/users.ts';
-import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
-import { createLogger } from '../../../packages/server/src/host/log.ts';
-import { dataPaths } from '../../../packages/server/src/host/paths.ts';
+import { changeUser, createUser } from '../../../packages/server/src/access/users.ts';
+import { baseDn, secret, slapdSkipReason, userDn } from '../../support/access/directory-server.ts';
 import {
-  baseDn,
-  type DirectoryServer,
-  groups,
-  limitedDn,
-  readerDn,
-  secret,
-  slapdSkipReason,
-  startDirectory,
-  userDn,
-  users,
-} from '../../support/access/directory-server.ts';
-
-const bulkUserIds = Array.from({ length: 1200 }, (_, i) => `worker${i}`);
-const hostileUserIds = ['comma,name', 'co:lon', '*', 'a)(uid=*', '@staff', 'token!x'];
-const remote = '192.0.2.7';
+  access,
+  addRealm,
+  draftSettings,
+  folder,
+  ldap,
+  remote,
+  server,
+  store,
+  sync,
+  tls,
+  useDirectory,
+} from '../../support/access/realm-testbed.ts';
 
 describe.skipIf(slapdSkipReason !== '')(
   `directory realms${slapdSkipReason ? ` (${slapdSkipReason})` : ''}`,
   () => {
-    let server: DirectoryServer;
-    let folder: string;
-    let store: MemoryStore;
-    let access: AccessService;
-
-    beforeAll(async () => {
-      folder = await mkdtemp(join(tmpdir(), 'ryn-realms-'));
-      await initializeAccess(new MemoryStore(), dataPaths(folder));
-      server = await startDirectory(
-        [
-          { uid: 'ann', mail: 'ann@ryokan.test', givenName: 'Ann', sn: 'Åström' },
-          { uid: 'bob', mail: 'bob@ryokan.test' },
-          { uid: 'Cyd', mail: 'cyd@ryokan.test' },
-          { uid: 'eve@ryokan.test' },
-          ...bulkUserIds.map((uid) => ({ uid })),
-          ...hostileUserIds.map((uid) => ({ uid })),
-        ],
-        { staff: ['ann', 'bob', 'comma,name'], everybody: bulkUserIds, '営業部 第一': ['ann'] },
-      );
-    }, 120_000);
-    afterAll(async () => {
-      await server?.stop();
-      await rm(folder, { recursive: true, force: true });
-    });
-    beforeEach(async () => {
-      store = new MemoryStore();
-      await store.commit([], [{ path: 'user.cfg', text: 'user:admin@pve:1:0::::::\n' }]);
-      access = createAccessService({ store, paths: dataPaths(folder), log: createLogger('test', 'silent') });
-    });
-    afterEach(() => access.close());
-
-    const ldap = (values: RealmValues = {}): RealmValues => ({
-      server1: '127.0.0.1',
-      port: server.port,
-      mode: 'ldap',
-      base_dn: baseDn,
-      user_attr: 'uid',
-      bind_dn: readerDn,
-      ...values,
-    });
-    const tls = (values: RealmValues = {}) =>
-      ldap({ mode: 'ldaps', port: server.tlsPort, verify: true, capath: server.ca, ...values });
-    const draftSettings = (values: RealmValues, password: string = secret) =>
-      directorySettings(draftRealm('corp', 'ldap', values), password);
-    const addRealm = async (values: RealmValues = ldap()) => {
-      await createRealm(store, 'corp', 'ldap', values, 'test');
-      await setRealmSecret(store, 'corp', 'password', secret, 'test');
-    };
-    const optionsOf = (request: SyncRequest) => syncOptions(store, requireRealm(store, 'corp'), request);
-    const sync = (request: SyncRequest = {}) =>
-      syncRealm(store, storedDirectory(store, 'corp'), optionsOf(request), 'test');
-    const config = () => readUserConfig(store);
+    useDirectory();
 
     describe('login', () => {
       const check = (values: RealmValues, name = 'ann', password = `${name}-password`) =>
@@ -372,136 +297,6 @@ describe.skipIf(slapdSkipReason !== '')(
         );
         expect(String(error)).toContain('is not a file in PEM format');
         expect(String(error)).not.toContain('root:x');
-      });
-    });
-
-    describe('sync', { timeout: 60_000 }, () => {
-      const attributes = { sync_attributes: 'email=mail,firstname=givenName,lastname=sn' };
-      const people = { base_dn: users, group_dn: groups };
-
-      it('imports users and groups using paged searches', async () => {
-        await addRealm(ldap({ ...people, ...attributes }));
-        const result = await sync();
-        expect(result).toMatchObject({ users: 1204 + hostileUserIds.length, groups: 3 });
-        expect(config().users.get('ann@corp')).toMatchObject({
-          enable: true,
-          email: 'ann@ryokan.test',
-          firstname: 'Ann',
-          lastname: 'Åström',
-        });
-        expect(config().groups.get('staff-corp')?.users).toEqual(new Set(['ann@corp', 'bob@corp']));
-        expect(config().groups.get('everybody-corp')?.users.size).toBe(1200);
-        // Names that would be misparsed in user.cfg are skipped, so the file stays valid.
-        const realmUserIds = [...config().users.keys()].filter((id) => id.endsWith('@corp'));
-        expect(realmUserIds).toHaveLength(1204 + 2);
-        expect(realmUserIds).toContain('*@corp');
-        expect(config().problems).toEqual([]);
-        expect(result.warnings.filter((line) => String(line).includes('skipped'))).toHaveLength(
-          hostileUserIds.length - 2,
-        );
-        expect([...config().groups.values()].map(({ comment }) => comment)).toContain('営業部 第一');
-        expect((await sync()).changes).toEqual([]);
-      });
-
-      it('previews a sync without changing user.cfg', async () => {
-        await addRealm(ldap({ ...people, filter: 'uid=a*' }));
-        const before = store.get('user.cfg')?.text;
-        const preview = await previewSync(store, storedDirectory(store, 'corp'), optionsOf({}));
-        expect(preview.changes).toContainEqual({ kind: 'user', action: 'create', id: 'ann@corp' });
-        expect(preview.changes).toContainEqual({
-          kind: 'group',
-          action: 'create',
-          id: 'staff-corp',
-          detail: '+1',
-        });
-        expect(store.get('user.cfg')?.text).toBe(before);
-      });
-
-      it("applies the realm's default scope and enable-new options unless overridden", async () => {
-        const few = { ...people, filter: '(|(uid=ann)(uid=bob))' };
-        await addRealm(ldap({ ...few, 'sync-defaults-options': 'scope=users,enable-new=0' }));
-        await sync();
-        expect(config().users.get('ann@corp')?.enable).toBe(false);
-        expect(config().groups.has('staff-corp')).toBe(false);
-        await sync({ scope: 'groups' });
-        expect(config().groups.get('staff-corp')?.users).toEqual(new Set(['ann@corp', 'bob@corp']));
-      });
-
-      it('removes vanished ACLs, properties and entries only if remove-vanished lists them', async () => {
-        await addRealm(ldap({ ...people, ...attributes, filter: '(|(uid=ann)(uid=temp*))' }));
-        await server.change(async (client) => {
-          const entry = { objectClass: 'inetOrgPerson', cn: 'x', sn: 'x', mail: 'temp@ryokan.test' };
-          for (const uid of ['temp1', 'temp2']) await client.add(userDn(uid), { ...entry, uid });
-          await client.add(`cn=temps,${groups}`, {
-            objectClass: 'groupOfNames',
-            cn: 'temps',
-            member: userDn('temp1'),
-          });
-        });
-        await sync();
-        await createGroup(store, 'x-a-corp', '', 'test');
-        await createRealm(store, 'a-corp', 'ldap', ldap(), 'test');
-        await createToken(store, 'temp1@corp', 'ci', {}, 'test');
-        const grant = { propagate: true, remove: false, roles: ['PVEAuditor'], tokens: [] };
-        await changeAcl(
-          store,
-          { ...grant, path: '/', users: ['temp1@corp'], groups: ['temps-corp'] },
-          'root@pam',
-        );
-        await changeUser(store, 'ann@corp', { comment: 'set by hand' }, 'test');
-        await server.change(async (client) => {
-          await client.del(userDn('temp1'));
-          await client.del(`cn=temps,${groups}`);
-          const noMail = new Attribute({ type: 'mail', values: [] });
-          await client.modify(userDn('temp2'), new Change({ operation: 'delete', modification: noMail }));
-        });
-
-        expect((await sync()).changes).toEqual([{ kind: 'user', action: 'disable', id: 'temp1@corp' }]);
-        expect(config().users.get('temp1@corp')).toMatchObject({ enable: false, tokens: { size: 1 } });
-        expect(config().acl.get('/')?.users.has('temp1@corp')).toBe(true);
-        expect(config().users.has('temp1@corp')).toBe(true);
-        await sync({ 'remove-vanished': 'acl' });
-        expect(config().acl.get('/')?.users.has('temp1@corp')).not.toBe(true);
-        expect(config().acl.get('/')?.groups.has('temps-corp')).not.toBe(true);
-        expect(config().users.has('temp1@corp')).toBe(true);
-        await sync({ 'remove-vanished': 'properties' });
-        expect(config().users.get('temp2@corp')?.email).toBe('');
-        expect(config().users.get('ann@corp')?.comment).toBe('');
-        await sync({ 'remove-vanished': 'entry' });
-        expect(config().users.has('temp1@corp')).toBe(false);
-        expect(store.get('priv/token.cfg')?.text ?? '').not.toContain('temp1');
-        expect(config().groups.has('temps-corp')).toBe(false);
-        // This group belongs to the realm `a-corp`, whose name also ends in `corp`.
-        expect(config().groups.has('x-a-corp')).toBe(true);
-        await server.change((client) => client.del(userDn('temp2')));
-      });
-
-      it('keeps users enabled who exist outside the filter, and keeps the groups if no user is found', async () => {
-        await addRealm(ldap({ ...people, filter: '(uid=ann)' }));
-        for (const user of ['bob@corp', 'cyd@corp']) await createUser(store, user, {}, 'test');
-        expect((await sync()).changes.filter(({ action }) => action === 'disable')).toEqual([]);
-        const before = store.get('user.cfg')?.text;
-        await changeRealm(store, 'corp', { values: { filter: '(uid=nobody)' }, remove: [] }, 'test');
-        await expect(sync()).rejects.toThrow('no user was found');
-        expect((await previewSync(store, storedDirectory(store, 'corp'), optionsOf({}))).changes).toEqual([]);
-        expect(store.get('user.cfg')?.text).toBe(before);
-      });
-
-      it('removes nothing when the directory is empty, returns partial results or is unreachable', async () => {
-        await addRealm(ldap({ ...people, filter: '(uid=ann)' }));
-        await sync();
-        const before = store.get('user.cfg')?.text;
-        const attempt = async (values: RealmValues, text: RegExp) => {
-          const settings = draftSettings(ldap({ ...people, ...values }));
-          const options = optionsOf({ 'remove-vanished': 'acl;entry;properties' });
-          await expect(syncRealm(store, settings, options, 'test')).rejects.toThrow(text);
-          expect(store.get('user.cfg')?.text).toBe(before);
-        };
-        await attempt({ filter: '(uid=nobody)' }, /no user was found, so nothing was changed/);
-        await attempt({ bind_dn: limitedDn }, /returned only some of the entries/);
-        await attempt({ port: 1 }, /refuses connections/);
-        await attempt({ filter: '(((' }, /filter is not a valid LDAP filter/);
-        await attempt({ group_dn: 'ou=gone,dc=ryokan,dc=test' }, /Check base_dn and group_dn/);
       });
     });
   },
