@@ -15,6 +15,7 @@ import { assertDiskIdle, DiskInUseError } from '../storage/deletion/disk-activit
 import { mayBelongToOtherHost } from '../storage/deletion/guest-volumes.ts';
 import { rescannedVolumes } from '../storage/deletion/volume-marks.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { claimedSince } from './core/claim-history.ts';
 import { allProperties } from './core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from './core/config/config-file.ts';
 import { formatSize } from './core/config/disk-size.ts';
@@ -25,7 +26,6 @@ import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import {
   assertGuestUnlocked,
-  claimedSince,
   guestPrefix,
   parseGuestPath,
   readGuest,

@@ -12,9 +12,10 @@ import {
 } from '../../storage/deletion/guest-volumes.ts';
 import { originOf } from '../../storage/deletion/origin.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { claimedSince } from './claim-history.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { claimedSince, removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
+import { removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
 import { findOtherHolder, reasonToKeep, volumesOfGuest } from './owned-volumes.ts';
 import { removeWithVolumes, unsharedVolumes } from './removal.ts';
 import { trashGuest } from './trash/guest.ts';

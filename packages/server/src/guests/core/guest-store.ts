@@ -166,32 +166,6 @@ export function requireGuestOwner(store: ConfigStore, vmid: number): { type: Gue
   });
 }
 
-/** Maximum number of changes of a VMID's claim that are searched for its creation. */
-const maxClaimChanges = 100;
-
-/**
- * Returns the earliest time in ms since which the VMID is known to have been in use without a break. The
- * latest change of the claim is not that time, because starts and migrations rewrite the claim.
- */
-export async function claimedSince(store: ConfigStore, vmid: number): Promise<number | undefined> {
-  const changes = await store.history(claimPath(vmid), maxClaimChanges);
-  const removal = changes.findIndex(({ text }) => text === null);
-  return (removal < 0 ? changes : changes.slice(0, removal)).at(-1)?.time;
-}
-
-/** Returns the node that a guest was on at that time, or undefined if the history does not go back that far. */
-export async function guestNodeAt(
-  store: ConfigStore,
-  vmid: number,
-  timeMs: number,
-): Promise<string | undefined> {
-  const changes = await store.history(claimPath(vmid), maxClaimChanges);
-  return changes
-    .find(({ time }) => time <= timeMs)
-    ?.text?.trim()
-    .split(' ')[1];
-}
-
 /** Every VMID in use in the cluster. */
 export function usedVmids(store: ConfigStore): Set<number> {
   return new Set(store.list('vmlist/').map((doc) => Number(doc.path.slice('vmlist/'.length))));
@@ -475,37 +449,4 @@ export function assertLocalGuestUnlocked(
 ): void {
   const { file } = salvageGuest(store, type, settings.node, vmid);
   if (!skiplock) assertGuestUnlocked(file.properties, type);
-}
-
-/**
- * Releases VMIDs that were claimed but never got a task, because the daemon was killed in between. `tasks`
- * lists the creations that are still running. Only claims that exist at the time of the call, and are
- * unchanged once `waitUntilCurrent` has resolved, are released. `hasUndo` finds the claims of tasks that are
- * listed under another VMID: clones and boot tests.
- */
-export async function sweepClaims(
-  store: ConfigStore,
-  node: string,
-  tasks: { list(filter: { source: 'active'; vmid: number }): { total: number } },
-  hasUndo: (vmid: number) => boolean,
-  waitUntilCurrent: () => Promise<void> = async () => {},
-): Promise<void> {
-  const untouched = ['create', 'clone'].map((lock) => serializeConfigFile(newConfigFile({ lock })));
-  const types = ['qemu', 'lxc'] as const;
-  const claims = types
-    .flatMap((type) => store.list(guestPrefix(type, node)))
-    .filter(({ text }) => untouched.includes(text));
-  if (claims.length > 0) await waitUntilCurrent();
-  for (const doc of claims) {
-    const { vmid, type } = parseGuestPath(doc.path) ?? {};
-    if (
-      vmid === undefined ||
-      type === undefined ||
-      store.get(doc.path)?.revision !== doc.revision ||
-      hasUndo(vmid) ||
-      tasks.list({ source: 'active', vmid }).total > 0
-    )
-      continue;
-    await removeGuest(store, type, node, vmid, 'sweep');
-  }
 }

@@ -1,7 +1,7 @@
 /** Connects the source node's QEMU to the endpoint of the target node. */
 import { urlHost } from '@ryokan/api/host-port.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import type { QemuSocketAddress } from '../../storage/core/driver.ts';
+import type { QemuSocketAddress } from '../../storage/core/block-layers.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import type { Tunnels } from '../../transfer/tunnel.ts';
 import { tunnelSocket } from './channel.ts';

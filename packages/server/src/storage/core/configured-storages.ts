@@ -18,12 +18,12 @@ import { trimUnpackedImages } from '../sources/oci/unpacked-images.ts';
 import { type HeldRemoval, makeRoom, type TrashServices } from '../trash/trash.ts';
 import { DriverCache } from './activation/driver-cache.ts';
 import { StatusQueries } from './activation/status-queries.ts';
+import type { QemuBlockSource } from './block-layers.ts';
 import type {
   AllocateRequest,
   ContentType,
   ImageSource,
   LinkedCloneOptions,
-  QemuBlockSource,
   RenameOptions,
   StorageConfig,
   StorageDriver,

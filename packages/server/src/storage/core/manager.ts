@@ -7,13 +7,13 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { BackupIndex } from '../backup-index/backup-index.ts';
 import type { VolumeDeletionGround } from '../deletion/grounds.ts';
 import type { SetAsideRecord } from '../deletion/set-aside-records.ts';
+import type { QemuBlockSource } from './block-layers.ts';
 import type {
   AllocateRequest,
   ContentType,
   ImageSource,
   LinkedCloneOptions,
   ListFilter,
-  QemuBlockSource,
   RenameOptions,
   StorageConfig,
   StorageDriver,

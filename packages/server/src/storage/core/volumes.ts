@@ -28,17 +28,16 @@ import {
   imageSize,
   noSpace,
 } from '../images/image-names.ts';
+import type { LayeredSnapshots, QemuBlockSource } from './block-layers.ts';
 import type {
   AllocateRequest,
   BackendStreams,
   ContentType,
   ImageSource,
   ImageUsage,
-  LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
   ListFilter,
-  QemuBlockSource,
   RenameOptions,
   RollbackOptions,
   SnapshotCopies,

@@ -9,16 +9,15 @@ import { ExecError } from '../../host/process/exec.ts';
 import { clearOperationCache } from '../../util/operation-cache.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
+import type { LayeredSnapshots, QemuBlockSource } from '../core/block-layers.ts';
 import type {
   AllocateRequest,
   BackendStreams,
   ContentType,
   ImageSource,
   ImageUsage,
-  LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
-  QemuBlockSource,
   RenameOptions,
   StorageCapabilities,
   StorageConfig,

@@ -1,15 +1,8 @@
 /** The operations that LVM, ZFS and Ceph provide to their common driver in block-base.ts. */
 import type { ByteSink, SentState, StreamFormat } from '../copy/streams/format.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
-import type {
-  DeviceNeed,
-  ImageUsage,
-  LayeredSnapshots,
-  Leftover,
-  QemuBlockSource,
-  StorageCapabilities,
-  StorageStatus,
-} from '../core/driver.ts';
+import type { LayeredSnapshots, QemuBlockSource } from '../core/block-layers.ts';
+import type { DeviceNeed, ImageUsage, Leftover, StorageCapabilities, StorageStatus } from '../core/driver.ts';
 
 /**
  * An image as listed by its backend. `file` is the last component of the image's name. `base` is the last

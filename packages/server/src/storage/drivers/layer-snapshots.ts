@@ -10,7 +10,8 @@ import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ImageSource, LayeredSnapshots, LiveLayers, QemuBlockSource } from '../core/driver.ts';
+import type { LayeredSnapshots, LiveLayers, QemuBlockSource } from '../core/block-layers.ts';
+import type { ImageSource } from '../core/driver.ts';
 import { commitImage, rebaseImage, relinkImage } from '../images/qemu-img.ts';
 import { type DirSnapshots, noSnapshot, type SnapshotImage, snapshotExists } from './dir/dir-snapshots.ts';
 

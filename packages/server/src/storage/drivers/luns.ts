@@ -5,10 +5,10 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { QemuBlockSource } from '../core/block-layers.ts';
 import type {
   ContentType,
   ImageSource,
-  QemuBlockSource,
   StorageCapabilities,
   StorageConfig,
   StorageDriver,

@@ -7,13 +7,13 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
+import type { QemuBlockSource } from '../core/block-layers.ts';
 import { isOn } from '../core/config/storage-config.ts';
 import type {
   DeviceNeed,
   DriverHost,
   ImageUsage,
   Leftover,
-  QemuBlockSource,
   StorageConfig,
   StorageDriver,
   StorageStatus,

@@ -6,15 +6,9 @@ import { join } from 'node:path';
 import { runTool } from '../../host/process/tools.ts';
 import { retryWhile, waitUntil } from '../../util/wait-until.ts';
 import { isSyncPoint } from '../copy/streams/snapshot-streams.ts';
+import type { QemuBlockSource } from '../core/block-layers.ts';
 import { isOn } from '../core/config/storage-config.ts';
-import type {
-  DriverHost,
-  Leftover,
-  QemuBlockSource,
-  StorageConfig,
-  StorageDriver,
-  StorageStatus,
-} from '../core/driver.ts';
+import type { DriverHost, Leftover, StorageConfig, StorageDriver, StorageStatus } from '../core/driver.ts';
 import { indexLocalHolders } from '../deletion/local-holders.ts';
 import { isHeldExclusively } from '../hardware/disks/read.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';

@@ -8,7 +8,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { createAttribute, readAttribute, removeAttribute } from '../../host/native/extended-attributes.ts';
-import type { QemuBlockSource } from '../core/driver.ts';
+import type { QemuBlockSource } from '../core/block-layers.ts';
 import { readImageHeader } from './image-header.ts';
 import { foreignVmdkReference } from './vmdk-references.ts';
 

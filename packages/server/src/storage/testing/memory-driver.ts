@@ -17,12 +17,12 @@ import {
   type VolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../host/files.ts';
+import type { QemuBlockSource } from '../core/block-layers.ts';
 import type {
   AllocateRequest,
   ContentType,
   ImageSource,
   LinkedCloneOptions,
-  QemuBlockSource,
   RenameOptions,
   StorageCapabilities,
   StorageConfig,

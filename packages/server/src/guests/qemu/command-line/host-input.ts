@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuCpu } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { QemuBlockSource, StorageCapabilities } from '../../../storage/core/driver.ts';
+import type { QemuBlockSource } from '../../../storage/core/block-layers.ts';
+import type { StorageCapabilities } from '../../../storage/core/driver.ts';
 
 /** Describes how QEMU opens a volume. */
 export interface ResolvedVolume {

@@ -5,8 +5,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { finding, type HealthCheck } from '../../../host/health-check.ts';
 import { isLabNode } from '../../../host/node-settings.ts';
+import type { QemuBlockSource } from '../../../storage/core/block-layers.ts';
 import { isOn } from '../../../storage/core/config/storage-config.ts';
-import type { DeviceNeed, QemuBlockSource } from '../../../storage/core/driver.ts';
+import type { DeviceNeed } from '../../../storage/core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { runningVms, vmProcess } from '../lifecycle/process.ts';
 

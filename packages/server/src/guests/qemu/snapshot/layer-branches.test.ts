@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
-import type { QemuBlockSource } from '../../../storage/core/driver.ts';
+import type { QemuBlockSource } from '../../../storage/core/block-layers.ts';
 import { FileLayers } from '../../../storage/drivers/dir/dir-layers.ts';
 import { LayerSnapshots } from '../../../storage/drivers/layer-snapshots.ts';
 import { driveNodes, imageNodes } from '../command-line/devices/block.ts';

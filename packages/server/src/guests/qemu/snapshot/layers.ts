@@ -5,7 +5,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { LiveLayers, QemuBlockSource } from '../../../storage/core/driver.ts';
+import type { LiveLayers, QemuBlockSource } from '../../../storage/core/block-layers.ts';
 import { removeThrottleGroups } from '../command-line/throttle-group.ts';
 import { abortMirror, endJob, finalize, type Mirror, waitForBlockJobs } from '../copy/block-jobs.ts';
 import { driveNodeNames } from '../hotplug/drive-nodes.ts';

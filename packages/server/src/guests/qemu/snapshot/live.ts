@@ -3,7 +3,8 @@
  * QEMU, by the storage driver or by both.
  */
 
-import type { LayeredSnapshots, StorageDriver } from '../../../storage/core/driver.ts';
+import type { LayeredSnapshots } from '../../../storage/core/block-layers.ts';
+import type { StorageDriver } from '../../../storage/core/driver.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { volumeExists } from '../../core/owned-volumes.ts';

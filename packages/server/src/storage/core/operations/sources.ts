@@ -5,8 +5,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { requireVolumeChain } from '../../images/backing-chain.ts';
 import { keyFile } from '../../images/disk-keys.ts';
 import { ownerOf, withVolumeIdInErrors } from '../../images/volume-ids.ts';
+import type { QemuBlockSource } from '../block-layers.ts';
 import { isOn } from '../config/storage-config.ts';
-import type { ImageSource, QemuBlockSource } from '../driver.ts';
+import type { ImageSource } from '../driver.ts';
 import { findStorageType } from '../registry.ts';
 import { type ManagerContext, resolveVolume } from './context.ts';
 

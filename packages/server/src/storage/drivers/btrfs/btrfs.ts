@@ -14,6 +14,7 @@ import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { SnapshotStreams } from '../../copy/streams/snapshot-streams.ts';
 import { OwnFileSystem } from '../../core/activation/own-file-system.ts';
+import type { QemuBlockSource } from '../../core/block-layers.ts';
 import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
@@ -21,7 +22,6 @@ import type {
   ImageSource,
   Leftover,
   LinkedCloneOptions,
-  QemuBlockSource,
   RenameOptions,
   StorageCapabilities,
   StorageConfig,

@@ -7,7 +7,7 @@
 import { link, lstat, readdir, rename, rm, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
-import type { QemuBlockSource } from '../../core/driver.ts';
+import type { QemuBlockSource } from '../../core/block-layers.ts';
 import { ignoreMissing } from '../../datastore/damage.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';

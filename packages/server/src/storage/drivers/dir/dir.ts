@@ -24,16 +24,15 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { BackupIndex } from '../../backup-index/backup-index.ts';
 import { lacksFileSystem, type NodeFolders, OwnFileSystem } from '../../core/activation/own-file-system.ts';
 import { backupLogOf } from '../../core/backup-log.ts';
+import type { LayeredSnapshots, QemuBlockSource } from '../../core/block-layers.ts';
 import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
   ContentType,
   ImageSource,
-  LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
   ListFilter,
-  QemuBlockSource,
   RenameOptions,
   RollbackOptions,
   SnapshotCopies,

@@ -11,7 +11,7 @@
 import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { QemuBlockSource } from '../../core/driver.ts';
+import type { QemuBlockSource } from '../../core/block-layers.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
 import type { SnapshotImage } from '../dir/dir-snapshots.ts';

@@ -4,14 +4,8 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type {
-  DriverHost,
-  Leftover,
-  QemuBlockSource,
-  StorageConfig,
-  StorageDriver,
-  StorageStatus,
-} from '../../core/driver.ts';
+import type { QemuBlockSource } from '../../core/block-layers.ts';
+import type { DriverHost, Leftover, StorageConfig, StorageDriver, StorageStatus } from '../../core/driver.ts';
 import { lvm } from '../../tools/lvm.ts';
 import { createFlatDriver } from '../block-base.ts';
 import { exists } from '../dir/dir-files.ts';

@@ -12,16 +12,9 @@ import { volumeRemovalFields } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import { clearOperationCache, withOperationCache } from '../../../util/operation-cache.ts';
+import type { LayeredSnapshots, QemuBlockSource } from '../../core/block-layers.ts';
 import { isOn } from '../../core/config/storage-config.ts';
-import type {
-  DriverHost,
-  LayeredSnapshots,
-  Leftover,
-  QemuBlockSource,
-  StorageConfig,
-  StorageDriver,
-  StorageStatus,
-} from '../../core/driver.ts';
+import type { DriverHost, Leftover, StorageConfig, StorageDriver, StorageStatus } from '../../core/driver.ts';
 import { imageInUseError } from '../../core/errors.ts';
 import { createImage, resizeImage } from '../../images/qemu-img.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';

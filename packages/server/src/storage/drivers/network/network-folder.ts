@@ -9,14 +9,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type {
-  DriverHost,
-  LayeredSnapshots,
-  QemuBlockSource,
-  StorageCapabilities,
-  StorageConfig,
-  StorageDriver,
-} from '../../core/driver.ts';
+import type { LayeredSnapshots, QemuBlockSource } from '../../core/block-layers.ts';
+import type { DriverHost, StorageCapabilities, StorageConfig, StorageDriver } from '../../core/driver.ts';
 import { keysOf } from '../../datastore/data-key.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
 import { createDirDriver } from '../dir/dir.ts';

@@ -11,7 +11,8 @@ import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
 import { deadline } from '../../../util/deadline.ts';
 import { foreignMountTimeoutMs } from '../../core/activation/network-paths.ts';
 import type { NodeFolders } from '../../core/activation/own-file-system.ts';
-import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../core/driver.ts';
+import type { LayeredSnapshots } from '../../core/block-layers.ts';
+import type { StorageConfig, StorageDriver } from '../../core/driver.ts';
 
 /** `dir` driver methods that access files and therefore run in the helper process. */
 export const remoteMethods = [

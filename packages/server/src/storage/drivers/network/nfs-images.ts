@@ -18,6 +18,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import { deadline } from '../../../util/deadline.ts';
+import type { QemuBlockSource } from '../../core/block-layers.ts';
 import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
@@ -25,7 +26,6 @@ import type {
   ImageSource,
   ImageUsage,
   Leftover,
-  QemuBlockSource,
   RenameOptions,
   StorageCapabilities,
   StorageConfig,
