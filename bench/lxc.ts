@@ -14,6 +14,7 @@ import { debianTemplate } from '../test/support/images/debian-template.ts';
 import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
+import { withDataBenches } from './lib/data-path.ts';
 import {
   asRatio,
   type BenchContext,
@@ -24,6 +25,7 @@ import {
   spread,
 } from './lib/figure.ts';
 import { memoryOf, nodeProcesses } from './lib/processes.ts';
+import { compared, forBoth, type SideBySide, takeTurns } from './lib/side-by-side.ts';
 import { addBusyboxTemplate } from './lib/storages.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 
@@ -78,6 +80,28 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
   }
 }
 
+export const lxcSideBySide: SideBySide = (context, checkouts) =>
+  withDataBenches(context, checkouts, async (benches) => {
+    const vmid = 100;
+    await forBoth(async (side) => {
+      await addBusyboxTemplate(benches[side].node.dataDir);
+      await create(benches[side], vmid, { rootfs: 'local:0.1' });
+    });
+    const samples = await takeTurns(context, 2 * startRounds, async (side) => {
+      const bench = benches[side];
+      const ms = await timedStart(bench, vmid);
+      await bench.admin.run('POST', path(bench, vmid, '/status/stop'));
+      return ms;
+    });
+    return [compared({ name: 'start of busybox', unit: 'ms' }, samples, (ms) => ms)];
+  });
+
+async function timedStart(bench: Bench, vmid: number): Promise<number> {
+  await sleep(settleMs);
+  const startedAt = performance.now();
+  return (await bench.ends.run('POST', path(bench, vmid, '/status/start'))) - startedAt;
+}
+
 /** Returns false if only the BusyBox template is available. */
 export async function putTemplates({ node, note }: Pick<Bench, 'node' | 'note'>): Promise<boolean> {
   const cache = await addBusyboxTemplate(node.dataDir);
@@ -109,14 +133,12 @@ async function starts(
   vmid: number,
   options: Record<string, string>,
 ): Promise<Measured> {
-  const { ends, note, admin } = bench;
+  const { note, admin } = bench;
   await create(bench, vmid, options);
   const [ours, raw]: [number[], number[]] = [[], []];
   for (let round = 0; round < startRounds; round++) {
     note(`${name}: start ${round + 1} of ${startRounds}`);
-    await sleep(settleMs);
-    const startedAt = performance.now();
-    ours.push((await ends.run('POST', path(bench, vmid, '/status/start'))) - startedAt);
+    ours.push(await timedStart(bench, vmid));
     const manual = await prepareManualStart(bench, vmid);
     await admin.run('POST', path(bench, vmid, '/status/stop'));
     await sleep(settleMs);

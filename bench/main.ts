@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { Problem, runMain } from '@ryokan/admin/terminal.ts';
 import { cleanUpAfterInterruption } from '../test/support/node/interruption.ts';
-import { backup } from './backup/backup.ts';
+import { backup, backupSideBySide } from './backup/backup.ts';
 import { differentialRestore } from './backup/differential.ts';
 import { manyBackups } from './backup/many-backups.ts';
 import { manyFiles } from './backup/many-files.ts';
@@ -39,7 +39,7 @@ import type { Bench } from './lib/figure.ts';
 import { describeMachine } from './lib/machine.ts';
 import { buildCheckouts, type SideBySide } from './lib/side-by-side.ts';
 import { loadRole } from './load.ts';
-import { lxc } from './lxc.ts';
+import { lxc, lxcSideBySide } from './lxc.ts';
 import { migration } from './migration.ts';
 import { network } from './network/bridge.ts';
 import { sdn } from './network/sdn.ts';
@@ -105,6 +105,8 @@ const sideBySideBenches: Readonly<Record<string, SideBySide>> = {
   'start-up': startUpSideBySide,
   'vm-start': vmStartSideBySide,
   idle: idleSideBySide,
+  lxc: lxcSideBySide,
+  backup: backupSideBySide,
   'first-paint': firstPaintSideBySide,
   's3-prune': s3PruneSideBySide,
 };

@@ -26,6 +26,7 @@ import {
   timed,
   tryPeer,
   withDataBench,
+  withDataBenches,
   writeSampleData,
 } from '../lib/data-path.ts';
 import {
@@ -39,6 +40,7 @@ import {
 } from '../lib/figure.ts';
 import { assertIncrement, changeDisk } from '../lib/increment.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { compared, forBoth, type SideBySide, takeTurns } from '../lib/side-by-side.ts';
 import { addDatastore } from '../lib/storages.ts';
 
 const vmid = 100;
@@ -47,20 +49,7 @@ const zstdThreads = 2;
 
 export function backup(context: BenchContext): Promise<Measured[]> {
   return withDataBench(context, async (shared) => {
-    const { node, admin, note } = shared;
-    note('filling the disk');
-    const mib = numberFromEnv('RYOKAN_BENCH_MIB', 1024);
-    const data = await writeSampleData(shared, mib);
-    const disk = await createVm(shared, vmid, data, {
-      boot: 'order=virtio0',
-      virtio0: 'local:0.1,format=raw',
-    });
-    await rm(data);
-    await installRecordGuest(join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-1.raw`));
-    await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-    // Pause the guest. Without KVM, it would take a core away from the programs being compared.
-    await qmp(node.guestSocket(vmid, 'qmp'), 'stop');
-    const bench = { ...shared, disk, size: asSize(mib) };
+    const bench = await startPausedVm(shared);
     return [
       await archives(bench),
       ...(await stores(bench)),
@@ -68,6 +57,45 @@ export function backup(context: BenchContext): Promise<Measured[]> {
       await latency(bench),
     ];
   });
+}
+
+export const backupSideBySide: SideBySide = (context, checkouts) =>
+  withDataBenches(context, checkouts, async (nodes) => {
+    const benches = await forBoth((side) => startPausedVm(nodes[side]));
+    let storages = 0;
+    const samples = await takeTurns(context, roundCount(5), async (side) => {
+      const bench = benches[side];
+      const storage = `store${++storages}`;
+      await addDatastore(bench.node, bench.folder, storage);
+      const archive = await backUp(bench, 'local');
+      const deduplicated = await backUp(bench, storage);
+      const [volid = ''] = await backupsOf(bench, storage, vmid);
+      const target = { vmid: 200 + storages, archive: volid, unique: 1 };
+      const restore = await timed(() => bench.ends.run('POST', `${bench.node.path}/qemu`, target));
+      return { archive, deduplicated, restore };
+    });
+    return [
+      compared({ name: 'full backup to VMA and zstd', unit: 'ms' }, samples, (times) => times.archive),
+      compared({ name: 'full deduplicated backup', unit: 'ms' }, samples, (times) => times.deduplicated),
+      compared({ name: 'restore of that backup', unit: 'ms' }, samples, (times) => times.restore),
+    ];
+  });
+
+async function startPausedVm(shared: DataBench): Promise<BackupBench> {
+  const { node, admin, note } = shared;
+  note('filling the disk');
+  const mib = numberFromEnv('RYOKAN_BENCH_MIB', 1024);
+  const data = await writeSampleData(shared, mib);
+  const disk = await createVm(shared, vmid, data, {
+    boot: 'order=virtio0',
+    virtio0: 'local:0.1,format=raw',
+  });
+  await rm(data);
+  await installRecordGuest(join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-1.raw`));
+  await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
+  // Pause the guest. Without KVM, it would take a core away from the programs being compared.
+  await qmp(node.guestSocket(vmid, 'qmp'), 'stop');
+  return { ...shared, disk, size: asSize(mib) };
 }
 
 interface BackupBench extends DataBench {

@@ -16,6 +16,7 @@ import {
   type RowLabel,
   spread,
 } from './figure.ts';
+import type { Pair } from './side-by-side.ts';
 import { addBusyboxTemplate } from './storages.ts';
 import { TaskEnds } from './task-ends.ts';
 
@@ -30,8 +31,9 @@ export interface DataBench extends BenchContext {
 export async function withDataBench<T>(
   { note }: BenchContext,
   work: (bench: DataBench) => Promise<T>,
+  checkout?: string,
 ): Promise<T> {
-  const node = await startNode({ name: 'bench' });
+  const node = await startNode({ name: 'bench', ...(checkout && { checkout }) });
   const folder = await mkdtemp('/var/tmp/ryokan-bench-');
   let ends: TaskEnds | undefined;
   try {
@@ -44,6 +46,18 @@ export async function withDataBench<T>(
     await rm(folder, { recursive: true });
   }
 }
+
+/** Like `withDataBench`, with a node of each checkout. */
+export const withDataBenches = <T>(
+  context: BenchContext,
+  checkouts: Pair<string>,
+  work: (benches: Pair<DataBench>) => Promise<T>,
+): Promise<T> =>
+  withDataBench(
+    context,
+    (present) => withDataBench(context, (earlier) => work({ present, earlier }), checkouts.earlier),
+    checkouts.present,
+  );
 
 /** Returns the comma-separated numbers in an environment variable. */
 export function numbersFromEnv(name: string, defaults: readonly number[]): readonly number[] {
