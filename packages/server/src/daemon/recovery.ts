@@ -3,7 +3,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DaemonServices } from '../api/daemon-services.ts';
-import { sweepClaims } from '../guests/core/sweep-claims.ts';
+import { sweepClaims } from '../guests/core/claims/sweep.ts';
 import { sweepLeftovers, sweepStorage } from '../storage/deletion/leftovers.ts';
 import { stagedFileUndo } from '../storage/sources/uploads/undos.ts';
 import { retryWhile } from '../util/wait-until.ts';

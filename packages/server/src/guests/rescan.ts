@@ -15,7 +15,7 @@ import { assertDiskIdle, DiskInUseError } from '../storage/deletion/disk-activit
 import { mayBelongToOtherHost } from '../storage/deletion/guest-volumes.ts';
 import { rescannedVolumes } from '../storage/deletion/volume-marks.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { claimedSince } from './core/claim-history.ts';
+import { claimedSince } from './core/claims/history.ts';
 import { allProperties } from './core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from './core/config/config-file.ts';
 import { formatSize } from './core/config/disk-size.ts';

@@ -9,7 +9,7 @@ import { nodeRestoredAt } from '../../config-store/backup-files.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { keptChanges } from '../../config-store/transaction.ts';
-import { guestNodeAt } from '../../guests/core/claim-history.ts';
+import { guestNodeAt } from '../../guests/core/claims/history.ts';
 import { salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, guestPath, readGuest, writeGuest } from '../../guests/core/guest-store.ts';

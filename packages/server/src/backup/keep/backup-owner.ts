@@ -1,6 +1,6 @@
 /** Decides whether a backup belongs to the guest that has its VMID now, or to an earlier one. */
 import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { claimedSince } from '../../guests/core/claim-history.ts';
+import { claimedSince } from '../../guests/core/claims/history.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest, uidTime } from '../../guests/core/identity.ts';

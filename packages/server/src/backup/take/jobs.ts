@@ -12,7 +12,7 @@ import { withTexts } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { type Section, sectionValue, sectionValues } from '../../config-store/documents/section-document.ts';
-import { guestNodeAt } from '../../guests/core/claim-history.ts';
+import { guestNodeAt } from '../../guests/core/claims/history.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { isOn } from '../../storage/core/config/storage-config.ts';
 import {

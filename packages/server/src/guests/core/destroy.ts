@@ -12,7 +12,7 @@ import {
 } from '../../storage/deletion/guest-volumes.ts';
 import { originOf } from '../../storage/deletion/origin.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { claimedSince } from './claim-history.ts';
+import { claimedSince } from './claims/history.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';

@@ -2,7 +2,7 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { clusterTimeline, TimelineEntry } from '@ryokan/api/methods/node/timeline.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { claimedSince } from '../../guests/core/claim-history.ts';
+import { claimedSince } from '../../guests/core/claims/history.ts';
 import type { Reader } from './shown-config.ts';
 
 export type TimelineQuery = ParamsOf<typeof clusterTimeline> & { readonly limit: number };

@@ -1,6 +1,6 @@
 /** What the history of a VMID's claim says about its guest. */
-import type { ConfigStore } from '../../config-store/store.ts';
-import { claimPath } from './guest-store.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { claimPath } from '../guest-store.ts';
 
 /** Maximum number of changes of a VMID's claim that are searched for its creation. */
 const maxClaimChanges = 100;

@@ -1,7 +1,7 @@
 /** Cleans up the VMID claims that a killed daemon has left behind. */
-import type { ConfigStore } from '../../config-store/store.ts';
-import { newConfigFile, serializeConfigFile } from './config/config-file.ts';
-import { guestPrefix, parseGuestPath, removeGuest } from './guest-store.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { newConfigFile, serializeConfigFile } from '../config/config-file.ts';
+import { guestPrefix, parseGuestPath, removeGuest } from '../guest-store.ts';
 
 /**
  * Releases VMIDs that were claimed but never got a task, because the daemon was killed in between. `tasks`
