@@ -51,10 +51,10 @@ test.for([0, 400_000])(
   },
 );
 
-test('leaves no guest behind if Compose rejects the file', options, async () => {
+test('leaves no guest behind if a required variable is missing', options, async () => {
   await writeFiles(site.folder, { 'bad.yaml': web(`environment: ["A=\${PASSWORD:?choose one}"]`) });
   const { code, stderr } = await site.attempt('launch bad.yaml bad --disk 2');
-  expect(stderr).toMatch(/Compose cannot read the project: .*PASSWORD.*choose one/);
+  expect(stderr).toMatch(/requires the variable PASSWORD/);
   expect([code, await site.ryokan('list')]).toEqual([255, '']);
 });
 
@@ -341,5 +341,20 @@ test(
       /To go back, run 'ryokan rollback \d+ before-/,
     );
     await expect.poll(verdict, patiently).toBe('healthy');
+  },
+);
+
+test(
+  'keeps the values that Compose quotes out of the task log, and shows them to the user',
+  options,
+  async () => {
+    await writeFiles(site.folder, { 'quoted.yaml': web('mem_limit: inline-secret') });
+    const { stderr } = await site.attempt('launch quoted.yaml quoted --disk 2');
+    const [log, lastLines] = stderr.split('Its last lines:');
+    expect(log).toContain('Compose cannot read the project');
+    expect(log).not.toContain('secret');
+    expect(lastLines).toContain('inline-secret');
+    await writeFiles(site.folder, { 'quoted.yaml': web('mem_limit: 64m') });
+    expect(await site.ryokan('apply quoted quoted.yaml')).toMatch(/^web +running /m);
   },
 );

@@ -18,12 +18,13 @@ import { GoBackSpace } from '../update/go-back-space.ts';
 import { isRecordCurrent, isTemporary, recordedGuest, reserved, uncancelable } from '../update/steps.ts';
 import { untilShutdown } from '../update/until-shutdown.ts';
 import { asideFolder, commit, prepareCommit } from './commit.ts';
+import { ServiceFailure } from './failure.ts';
 import { keptFinding, listed } from './findings.ts';
 import { pointTags, removeReplacedImages } from './images.ts';
 import { type Project, resolveProject } from './model.ts';
 import { reachablePorts } from './ports.ts';
 import { discard, type Staged, stage } from './staging.ts';
-import { endBootUnit, recordStart, ServiceFailure, startProject, stopServices } from './start.ts';
+import { endBootUnit, recordStart, startProject, stopServices } from './start.ts';
 import { readUsedVolumes } from './volumes.ts';
 import {
   ensureRunning,

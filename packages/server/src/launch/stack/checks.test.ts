@@ -6,7 +6,6 @@ import { hubMirrorsIn, mergeSettings } from './engine.ts';
 import { findingsOf, type GuestFacts } from './findings.ts';
 import { parseProject } from './model.ts';
 import { reachablePorts, runsOf } from './ports.ts';
-import { withoutValues } from './variables.ts';
 import { volumeFindings } from './volumes.ts';
 
 function projectOf(services: object, stderr = '', rest = {}) {
@@ -220,11 +219,4 @@ describe('the health of a stack', () => {
     const state = parseStackState('\n[{"name":"web","image":"a","isLasting":true}]\n[]\n');
     expect(String(state && stackProblem(state))).toContain("'web' has no container");
   });
-});
-
-it("replaces the values of .env in Compose's errors with their names", () => {
-  const env = ['PW=a+b.c\nLONG="a+b.c-more"\nON=1\n', 'NEW=changed\r\n'];
-  expect(withoutValues("line 1: invalid size: 'a+b.c', a+b.c-more, changed", env)).toBe(
-    `line 1: invalid size: '\${PW}', \${LONG}, \${NEW}`,
-  );
 });

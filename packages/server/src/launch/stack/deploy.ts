@@ -19,19 +19,13 @@ import { untilShutdown } from '../update/until-shutdown.ts';
 import { type ChangeContext, resumeChange, switchOver } from './change.ts';
 import { commit, findEdits } from './commit.ts';
 import { configureEngine, waitForEngine } from './engine.ts';
+import { failureFile, ServiceFailure } from './failure.ts';
 import { findingsOf, keptFinding, readGuestFacts, variablesFinding } from './findings.ts';
 import { provideImages } from './images.ts';
 import { type Project, resolveProject } from './model.ts';
 import { reachablePorts, StackPorts } from './ports.ts';
 import { discard, readProjectFiles, type Staged, stage } from './staging.ts';
-import {
-  containersMatchFiles,
-  failureFile,
-  recordServices,
-  recordStart,
-  ServiceFailure,
-  startProject,
-} from './start.ts';
+import { containersMatchFiles, recordServices, recordStart, startProject } from './start.ts';
 import { readUsedVolumes, volumeFindings } from './volumes.ts';
 
 export type DeployRequest = Omit<ParamsOf<typeof stackApply>, 'node' | 'vmid'>;
@@ -58,7 +52,7 @@ export const onlyForwards = (request: DeployRequest): boolean =>
     (name) => request[name] !== undefined,
   );
 
-/** The checks before the start. Throws a ParameterError if the project cannot be started. */
+/** The checks before the start. Throws a ParameterError or a ServiceFailure if the project cannot be started. */
 export async function checkProject(
   stack: Stack,
   caller: Caller,
@@ -141,7 +135,11 @@ async function deployFiles(context: ChangeContext, client: LaunchClient, request
   const state = isFirst ? undefined : await readStackState(stack);
   const staged = await stage(stack, request, files['compose-env']);
   try {
-    const checked = await checkProject(stack, client.caller, staged, state, request.forward);
+    const checked = await checkProject(stack, client.caller, staged, state, request.forward).catch(
+      async (cause: unknown) => {
+        throw cause instanceof ServiceFailure ? await failedBeforeChange(context, isFirst, cause) : cause;
+      },
+    );
     for (const warning of checked.warnings) task.warn(warning);
     if (onlyForwards(request)) return await checked.ports.apply(task);
     const deployment = { ...checked, ...context, client, request, staged };
@@ -151,6 +149,16 @@ async function deployFiles(context: ChangeContext, client: LaunchClient, request
   } finally {
     await discard(stack, staged);
   }
+}
+
+/** Saves the output of a failure that has nothing to roll back, and returns the error for the task. */
+async function failedBeforeChange({ stack, task }: ChangeContext, isFirst: boolean, cause: unknown) {
+  if (cause instanceof ServiceFailure) await cause.saveOutput(stack);
+  task.signal.throwIfAborted();
+  const text = isFirst
+    ? msg`[stack.notStarted] stack ${stack.vmid} did not come up: ${textOf(cause)}. The guest is kept. Correct the project, and run 'ryokan apply ${stack.vmid} FILE'`
+    : msg`[stack.unchanged] stack ${stack.vmid} was not changed: ${textOf(cause)}`;
+  return new RyokanError('failed', text, { cause });
 }
 
 const timeoutOf = ({ request }: Deployment): number => request.wait ?? defaultStackWaitSeconds;
@@ -168,13 +176,7 @@ async function startFirst(deployment: Deployment): Promise<void> {
     await startProject(stack, project, patience, task);
     await recordStart(stack, project, reachablePorts(project));
   } catch (cause) {
-    if (cause instanceof ServiceFailure) await cause.saveOutput(stack);
-    task.signal.throwIfAborted();
-    throw new RyokanError(
-      'failed',
-      msg`[stack.notStarted] stack ${stack.vmid} did not come up: ${textOf(cause)}. The guest is kept. Correct the project, and run 'ryokan apply ${stack.vmid} FILE'`,
-      { cause },
-    );
+    throw await failedBeforeChange(deployment, true, cause);
   }
 }
 
@@ -183,13 +185,7 @@ async function change(deployment: Deployment, wasHealthy: boolean): Promise<void
   const containersMatch = await containersMatchFiles(stack);
   const tags = await provideImages({ ...deployment, refresh: request.pull === true, isChange: true }).catch(
     async (cause: unknown) => {
-      if (cause instanceof ServiceFailure) await cause.saveOutput(stack);
-      task.signal.throwIfAborted();
-      throw new RyokanError(
-        'failed',
-        msg`[stack.unchanged] stack ${stack.vmid} was not changed: ${textOf(cause)}`,
-        { cause },
-      );
+      throw await failedBeforeChange(deployment, false, cause);
     },
   );
   const edits = await findEdits(stack, staged, containersMatch);

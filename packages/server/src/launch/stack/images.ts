@@ -15,10 +15,10 @@ import { encodeTarHeader, tarPadding } from '../../util/tar.ts';
 import { printable } from '../../util/text/printable.ts';
 import type { LaunchClient } from '../types.ts';
 import { hubMirrors, isMirrorForGuests, proxyForGuests } from './engine.ts';
+import { ServiceFailure } from './failure.ts';
 import { listed } from './findings.ts';
 import type { Project, Service } from './model.ts';
 import { type Staged, withStagedFiles } from './staging.ts';
-import { ServiceFailure } from './start.ts';
 
 export interface ImageWork {
   readonly stack: Stack;

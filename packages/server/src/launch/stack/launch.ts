@@ -11,7 +11,7 @@ import { deploy } from './deploy.ts';
 import { configureEngine } from './engine.ts';
 import { waitForCommands } from './way-back.ts';
 
-/** Sets up a guest that has just been started. Removes it again if Compose rejects the project. */
+/** Sets up a guest that has just been started. Removes it again if the request turns out to be invalid. */
 export async function launchStack(
   services: GuestServices,
   client: LaunchClient,

@@ -3,12 +3,12 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { type Static, type TSchema, Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { errorSummary, type Stack, tryScript } from '../../guests/stack/commands.ts';
 import { type DefinedServices, isLoopbackAddress } from '../../guests/stack/containers.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
+import { ServiceFailure } from './failure.ts';
 import { type Staged, withStagedFiles } from './staging.ts';
-import { composeError } from './variables.ts';
 
 const { Optional } = Type;
 const text = () => Optional(Type.String());
@@ -50,15 +50,18 @@ export interface Project extends Omit<Static<typeof modelSchema>, 'services'> {
   readonly unsetVariables: readonly string[];
 }
 
-/** Throws a ParameterError with Compose's message if it rejects the project. */
+/** Throws a ParameterError if a required variable is missing, and a ServiceFailure if Compose rejects anything else. */
 export async function resolveProject(stack: Stack, staged: Staged): Promise<Project> {
   const script = withStagedFiles(staged, 'docker compose config --format json');
   const { code, stdout, stderr } = await tryScript(stack, script, [], { maxOutputBytes: 8 * 1024 ** 2 });
   const project = code === 0 ? parseProject(stdout, stderr) : undefined;
   if (project) return project;
-  throw new ParameterError({
-    compose: msg`[stack.rejected] Compose cannot read the project: ${(await composeError(stack, stderr)) || code}`,
-  });
+  const missing = /required variable (\w{1,100}) is missing a value/.exec(stderr)?.[1];
+  if (missing)
+    throw new ParameterError({
+      compose: msg`[stack.requiredVariable] the project requires the variable ${missing}. Set it in .env`,
+    });
+  throw new ServiceFailure(msg`[stack.rejected] Compose cannot read the project`, errorSummary(stderr));
 }
 
 export function parseProject(stdout: string, stderr: string): Project | undefined {

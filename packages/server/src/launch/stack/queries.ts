@@ -1,5 +1,5 @@
 /** Answers questions about a running stack. */
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { StackService, stackLogs, stackPreview } from '@ryokan/api/methods/guests/stacks.ts';
 import { logsScript } from '@ryokan/api/schema/images/stack.ts';
@@ -13,10 +13,10 @@ import { type ConnectionCaller, nodeHostForCaller } from '../../guests/network/c
 import { forServices, isStack, runScript, type Stack } from '../../guests/stack/commands.ts';
 import { readStackState } from '../../guests/stack/containers.ts';
 import { checkProject } from './deploy.ts';
+import { failureFile, ServiceFailure } from './failure.ts';
 import { listed } from './findings.ts';
 import { nodePortOf } from './ports.ts';
 import { discard, type ProjectFiles, readProjectFiles, stage } from './staging.ts';
-import { failureFile } from './start.ts';
 
 /** Throws unless the guest is a running stack of this node. */
 export function requireStack(services: GuestServices, vmid: number, signal?: AbortSignal): Stack {
@@ -97,6 +97,12 @@ export async function previewChange(
       return diff ? { path, diff } : { path };
     });
     return { changes, warnings: warnings.map((message) => withTexts({ message })) };
+  } catch (error) {
+    if (!(error instanceof ServiceFailure)) throw error;
+    // Only the caller sees the error of a parameter.
+    throw new ParameterError({
+      compose: msg`[stack.rejectedBecause] Compose cannot read the project: ${error.output}`,
+    });
   } finally {
     if (!files.upload) await discard(stack, staged);
   }

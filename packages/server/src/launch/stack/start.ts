@@ -1,9 +1,6 @@
-/** Starts the services of a committed project, and waits until they are healthy. */
-
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { GuestCommandTimeout } from '../../guests/exec/run.ts';
-import { forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { errorSummary, forServices, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
 import {
   type DefinedServices,
   definedServicesFile,
@@ -13,32 +10,13 @@ import {
   type StartRecord,
   startRecordFile,
 } from '../../guests/stack/containers.ts';
-import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
+import { stackUnit } from '../../guests/stack/layout.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { rememberStartedFiles } from './commit.ts';
+import { ServiceFailure } from './failure.ts';
 import { listed } from './findings.ts';
 import { definedServices, externalNames, type Project } from './model.ts';
-import { composeError } from './variables.ts';
-
-/** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
-export const failureFile = `${stateFolder}/failure.log`;
-
-export class ServiceFailure extends RyokanError {
-  readonly #output: string;
-
-  constructor(text: Text, output: string) {
-    super('failed', text);
-    this.#output = output;
-  }
-
-  async saveOutput(stack: Stack): Promise<void> {
-    // The failure matters more than its details.
-    await tryScript({ ...stack, signal: undefined }, `cat >${failureFile}`, [], {
-      input: this.#output,
-    }).catch(() => {});
-  }
-}
 
 export interface Patience {
   readonly timeoutSeconds: number;
@@ -93,8 +71,11 @@ export async function startProject(stack: Stack, project: Project, patience: Pat
     const culprit = containers.find(({ container }) => result.stderr.includes(`container ${container} `));
     const failed =
       culprit ?? containers.find(({ name }) => result.stderr.includes(`service "${name}" didn't`));
-    const text = msg`[stack.upFailed] Compose could not start the services: ${await composeError(stack, result.stderr)}`;
-    throw await failureOf(stack, failed, text);
+    if (failed && problemOf(failed)) throw await failureOf(stack, failed);
+    throw new ServiceFailure(
+      msg`[stack.upFailed] Compose could not start the services`,
+      errorSummary(result.stderr),
+    );
   }
   const timeoutSeconds = Math.max(0, timeout - (performance.now() - began)) / 1000;
   const containers = await waitForHealth(stack, expected, { ...patience, timeoutSeconds }, task);
@@ -169,15 +150,8 @@ export async function waitForHealth(
   throw await failureOf(stack, pending.find(problemOf) ?? pending[0]);
 }
 
-async function failureOf(
-  stack: Stack,
-  failed: StackContainer | undefined,
-  otherwise?: Text,
-): Promise<ServiceFailure> {
-  const text =
-    (failed && problemOf(failed)) ??
-    otherwise ??
-    msg`[stack.notSettled] the services did not stay up in time`;
+async function failureOf(stack: Stack, failed: StackContainer | undefined): Promise<ServiceFailure> {
+  const text = (failed && problemOf(failed)) ?? msg`[stack.notSettled] the services did not stay up in time`;
   if (!failed || failed.isMissing) return new ServiceFailure(text, '');
   const checks = '{{with .State.Health}}{{range .Log}}{{.Output}}{{end}}{{end}}';
   const script = `docker logs --tail 20 -- "$1" 2>&1; docker inspect -f '${checks}' -- "$1" | grep . | tail -n 3`;

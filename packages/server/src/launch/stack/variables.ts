@@ -1,6 +1,5 @@
-/** Reads `.env`: keeps the variables of `--env` when the user's own file replaces it, and keeps its values out of errors. */
-import { stagingFolder, variablesHeading } from '@ryokan/api/schema/images/stack.ts';
-import { errorSummary, type Stack, tryScript } from '../../guests/stack/commands.ts';
+/** Keeps the variables of `--env` when the user's own `.env` replaces the one in the guest. */
+import { variablesHeading } from '@ryokan/api/schema/images/stack.ts';
 
 const nameOf = (line: string): string => /^\s*(?:export\s+)?([\w.-]+)\s*=/.exec(line)?.[1] ?? '';
 
@@ -47,32 +46,4 @@ export function replacedVariables(presentText: string, sentText: string): string
   return [...valuesOf(presentText)].flatMap(([name, value]) =>
     next.get(name) === value || explicit.has(name) ? [] : name,
   );
-}
-
-/** A shorter value would match ordinary words and numbers. */
-const minHiddenLength = 4;
-
-/** Replaces each value of the given `.env` files with the name of its variable, as in `${PASSWORD}`. */
-export function withoutValues(text: string, envTexts: readonly string[]): string {
-  const names = new Map(
-    envTexts
-      .flatMap((env) => [...valuesOf(env)])
-      .flatMap(([name, value]) => value.split('\n').map((line) => [line, name] as const))
-      .filter(([line]) => line.length >= minHiddenLength),
-  );
-  const values = [...names.keys()]
-    .filter((value) => text.includes(value))
-    .sort((a, b) => b.length - a.length);
-  if (values.length === 0) return text;
-  return text.replace(
-    new RegExp(values.map(RegExp.escape).join('|'), 'g'),
-    (value) => `\${${names.get(value)}}`,
-  );
-}
-
-/** Summarizes an error of Compose, which quotes interpolated values. Auditors read the task log, but may not read `.env`. */
-export async function composeError(stack: Stack, stderr: string): Promise<string> {
-  const script = `for file in .env ${stagingFolder}/*/.env; do [ ! -f "$file" ] || cat "$file"; printf '\\0'; done`;
-  const { stdout } = await tryScript(stack, script);
-  return errorSummary(withoutValues(stderr.slice(-65_536), stdout.split('\0')));
 }

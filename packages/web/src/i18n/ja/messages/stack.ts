@@ -38,7 +38,9 @@ export const stack = {
     'Compose ファイルにサービスが定義されていません。キー services の下に、サービスを名前ごとに書いてください。',
   'stack.noImage':
     'サービス {0} に image も build もありません。どちらかを追加するか、インデントを確認してください。',
-  'stack.rejected': 'Compose がプロジェクトを読み込めません: {0}',
+  'stack.rejected': 'Compose がプロジェクトを読み込めません。',
+  'stack.rejectedBecause': 'Compose がプロジェクトを読み込めません: {0}',
+  'stack.requiredVariable': 'このプロジェクトには変数 {0} が必要です。.env に設定してください。',
   'stack.missingFiles':
     '次のファイルはゲストに存在しないため、Docker が代わりにフォルダを作成します: {0}。プロジェクトのフォルダに置いてください。',
   'stack.missingFolders':
@@ -71,7 +73,7 @@ export const stack = {
   'stack.buildFailed': 'イメージをビルドできませんでした。',
   'stack.startingServices': 'サービスを起動しています',
   'stack.stoppingServices': 'サービスを停止しています',
-  'stack.upFailed': 'Compose がサービスを起動できませんでした: {0}',
+  'stack.upFailed': 'Compose がサービスを起動できませんでした。',
   'stack.waitingFor': '{0} を待っています',
   'stack.restartingDocker':
     'ノードの設定 ({0}) が変更されたため、Docker を再起動しています。サービスは動作を続けますが、接続が切れることがあります',
