@@ -8,13 +8,13 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { certificateRenew } from '@ryokan/api/methods/node/certificates.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { defineStateFile } from '../host/records/state-file.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { wording } from '../notifications/templates/wording.ts';
 import type { Tasks } from '../tasks/tasks.ts';
-import { backoffMs } from '../util/backoff.ts';
 import { isRateLimited, plannedRenewal, refreshRenewalInfo } from './acme/renewal-info.ts';
 import { readWebCertificate, type WebCertificate } from './web-certificate.ts';
 

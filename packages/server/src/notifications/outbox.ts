@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 import { userCfg } from '../access/access-documents.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
@@ -14,7 +15,6 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { every } from '../host/every.ts';
 import type { Logger } from '../host/log.ts';
 import { trustedAuthorities } from '../host/net/trusted-authorities.ts';
-import { backoffMs } from '../util/backoff.ts';
 import {
   isEnabled,
   notificationSecrets,

@@ -2,10 +2,11 @@
  * Resumes work whose task has died, for example in a power failure. This file owns the timer, the backoff, the attempt
  * limit and the shutdown check. The records and the steps stay with their features.
  */
+
 import { messageOf } from '@ryokan/api/errors.ts';
+import { type BackoffPolicy, backoffMs } from '@ryokan/api/util/backoff.ts';
 import { every } from '../host/every.ts';
 import type { Logger } from '../host/log.ts';
-import { type BackoffPolicy, backoffMs } from '../util/backoff.ts';
 
 export interface Attempts {
   readonly count: number;

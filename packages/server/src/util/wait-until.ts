@@ -1,7 +1,7 @@
 /** Polls for a condition. Time is measured with the monotonic clock, so setting the date has no effect. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backoffMs } from './backoff.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 
 export interface Clock {
   now(): number;

@@ -6,7 +6,9 @@
  * over a BroadcastChannel. When the leader closes, another tab acquires the lock. When the leader hangs or is
  * suspended, a visible tab steals the lock.
  */
+
 import { clusterEvents } from '@ryokan/api/methods/cluster/cluster.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 
 /** Event types that the server sends on a stream that is not subscribed to a task. */
 const eventTypes = ['hello', 'resource', 'task', 'config', 'warning'] as const;
@@ -175,7 +177,7 @@ function openSource(listener: StreamListener): Source {
       if (!isRefused && !wasConnected) return;
       source?.close();
       if (isRefused) listener.onRefused();
-      timer = setTimeout(open, Math.min(maxRetryDelayMs, 1_000 * 2 ** failures++));
+      timer = setTimeout(open, backoffMs({ firstMs: 1000, maxMs: maxRetryDelayMs }, failures++));
     };
   };
   open();

@@ -6,7 +6,7 @@ import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid, type TaskOutcome, taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, Text, textIn } from '@ryokan/api/text.ts';
-import { backoffMs } from '../../util/backoff.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 import { callOwnNode } from './local-call.ts';
 import { type CallServices, callNode, type NodeCall } from './node-calls.ts';
 

@@ -8,8 +8,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 import { every } from '../../host/every.ts';
-import { backoffMs } from '../../util/backoff.ts';
 import { deadline } from '../../util/deadline.ts';
 import { generationKey, raiseRevisions } from '../generation.ts';
 import { baseOf, idOf, type RemoteTransaction } from '../sqlite/replica.ts';

@@ -1,7 +1,7 @@
 /** Exponential backoff with jitter for requests to a remote datastore. */
 
 import { setTimeout } from 'node:timers/promises';
-import { backoffMs } from '../../util/backoff.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 
 export interface RetryPolicy {
   /** No further attempt starts once the delays and the failed attempts have taken this long. */

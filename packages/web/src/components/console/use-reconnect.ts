@@ -1,3 +1,4 @@
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 import { useCallback, useEffect, useRef, useState } from 'react';
 import { useT } from '../../i18n/index.ts';
 
@@ -63,7 +64,10 @@ export function useReconnect(): Attempt {
   };
   const retryLater = (text?: string) => {
     show('waiting', text);
-    timer.current = setTimeout(retry, Math.min(maxRetryDelayMs, 500 * 2 ** failures.current++));
+    timer.current = setTimeout(
+      retry,
+      backoffMs({ firstMs: 500, maxMs: maxRetryDelayMs }, failures.current++),
+    );
   };
   return {
     number,

@@ -2,7 +2,7 @@
 
 import { constants, generateKeyPairSync, privateDecrypt, timingSafeEqual } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import { backoffMs } from '../../../util/backoff.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 
 /** The viewer violated the protocol or sent a wrong password. */

@@ -1,5 +1,5 @@
 /** Applies the option `restart`. Outages are stored in files, so restarts continue after a restart of the daemon. */
-import { backoffMs } from '../../../util/backoff.ts';
+import { backoffMs } from '@ryokan/api/util/backoff.ts';
 
 /** The delay doubles with each restart that does not last. */
 const backoff = { firstMs: 1000, maxMs: 300_000 };
