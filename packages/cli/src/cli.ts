@@ -162,7 +162,13 @@ async function pvesh(system: System, words: readonly string[], globals: readonly
     words.filter((word) => word !== '--noproxy'),
   );
   const topic = helpTopic(system.manifest(), 'pvesh', expanded);
-  if (topic) return showHelp(system, 'pvesh', topic, true);
+  if (topic)
+    return showHelp(
+      system,
+      'pvesh',
+      topic.filter((word) => !word.startsWith('/')),
+      true,
+    );
   const [verb = '', path, ...rest] = expanded;
   const argv = [...rest, ...globals];
   if (path !== undefined && isHelp(path)) return showHelp(system, 'pvesh', [verb], true);

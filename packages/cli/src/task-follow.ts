@@ -258,3 +258,17 @@ export async function followAndReport(
   } else if (taskOutcome(end.status) === 'warning') session.system.err(`The task ended with ${end.status}\n`);
   return end.exitCode;
 }
+
+/** Ends a command whose response may be a UPID: prints that with `--detach`, and otherwise follows the task. */
+export async function finishTask(
+  session: Session,
+  data: unknown,
+  { alwaysWaits = false, write = session.system.err } = {},
+): Promise<number> {
+  const { system, output, rawOptions } = session;
+  if (upidNode(data) === undefined) return exitCode.ok;
+  if (rawOptions.detach !== '1' || alwaysWaits)
+    return followAndReport(session, String(data), output.quiet ? () => {} : write);
+  system.out(`${data}\n`);
+  return exitCode.ok;
+}

@@ -11,7 +11,7 @@ import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import type { Session } from '../session.ts';
-import { followAndReport, upidNode } from '../task-follow.ts';
+import { finishTask } from '../task-follow.ts';
 
 const vmid = { type: 'integer', format: 'pve-vmid' } as const;
 const format = { type: 'string', enum: ['raw', 'qcow2', 'vmdk'] } as const;
@@ -36,11 +36,8 @@ function statedFormat(parsed: ParsedArguments): Record<string, string> {
   return stated === undefined ? {} : { 'import-format': stated };
 }
 
-/** Follows the task if the response is a UPID. Returns the exit code. */
-async function followTaskIfAny(session: Session, response: unknown): Promise<number> {
-  if (upidNode(response) === undefined) return exitCode.ok;
-  return followAndReport(session, response as string, session.output.quiet ? () => {} : session.system.out);
-}
+const followTaskIfAny = (session: Session, response: unknown) =>
+  finishTask(session, response, { write: session.system.out });
 
 async function importDisk(session: Session, parsed: ParsedArguments): Promise<number> {
   const words = 'qm disk import';

@@ -7,7 +7,7 @@ import type { LocalCommand } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import type { Session } from '../session.ts';
-import { followAndReport } from '../task-follow.ts';
+import { finishTask } from '../task-follow.ts';
 
 interface Trial {
   readonly phase: string;
@@ -108,7 +108,7 @@ const pinningCommand: LocalCommand = {
       await session.api.call('GET', `${network}/${encodeURIComponent(String(params.interface))}`, {});
     const { data } = await session.api.call('POST', `${network}/pinned-names`, {});
     session.system.out('All interfaces keep their current names, so no reboot is needed.\n');
-    return followAndReport(session, String(data), session.system.out);
+    return finishTask(session, data, { write: session.system.out });
   },
 };
 

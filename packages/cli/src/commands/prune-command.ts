@@ -3,7 +3,7 @@ import { exitCode } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord, machineReadableText } from '../output/render.ts';
 import { printable } from '../output/width.ts';
-import { followAndReport, upidNode } from '../task-follow.ts';
+import { finishTask } from '../task-follow.ts';
 
 const periods = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const;
 const keepParams = Object.fromEntries(
@@ -89,7 +89,6 @@ export const pruneCommand: LocalCommand = {
       return exitCode.ok;
     }
     const { data } = await api.call('DELETE', path, params);
-    if (upidNode(data) === undefined) return exitCode.ok;
-    return followAndReport(session, data as string, output.quiet ? () => {} : system.out);
+    return finishTask(session, data, { write: system.out });
   },
 };

@@ -1,11 +1,11 @@
 /** Implements `qmrestore` and `pct restore`, which restore guests from backups. */
 import { resolve } from 'node:path';
 import type { ParamValues, ParsedArguments } from '../arguments.ts';
-import { exitCode, UsageError } from '../errors.ts';
+import { UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import type { Session } from '../session.ts';
 import { withSavedInput } from '../standard-input.ts';
-import { followAndReport, upidNode } from '../task-follow.ts';
+import { finishTask } from '../task-follow.ts';
 import { confirmConsequences } from './operations/consequences.ts';
 
 const params = {
@@ -61,8 +61,9 @@ function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'
         `--${option} cannot read standard input. Specify a file or a volume`,
         kind === 'qemu' ? 'qmrestore' : 'pct restore',
       );
+  // The saved input is deleted when this command ends, so it cannot detach.
   return withSavedInput(session.system, process.stdin, kind === 'qemu' ? 'stdin.vma' : 'stdin.tar', (path) =>
-    restoreFrom(session, parsed, kind, path),
+    restoreFrom(session, parsed, kind, path, { alwaysWaits: true }),
   );
 }
 
@@ -71,6 +72,7 @@ async function restoreFrom(
   parsed: ParsedArguments,
   kind: 'qemu' | 'lxc',
   archive: string,
+  { alwaysWaits = false } = {},
 ): Promise<number> {
   const { archive: _archive, ...options } = parsed.params;
   const source: ParamValues = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
@@ -78,8 +80,7 @@ async function restoreFrom(
   const request = { ...options, ...source };
   await confirmConsequences(session, { verb: 'POST', path, params: {} }, path, request);
   const { data } = await session.api.call('POST', path, request);
-  if (upidNode(data) === undefined) return exitCode.ok;
-  return followAndReport(session, data as string, session.output.quiet ? () => {} : session.system.out);
+  return finishTask(session, data, { alwaysWaits, write: session.system.out });
 }
 
 const required = ['vmid', 'archive'];

@@ -7,7 +7,7 @@ import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord, machineReadableText, tableStyle } from '../output/render.ts';
 import { table } from '../output/table.ts';
 import type { Session } from '../session.ts';
-import { followAndReport, upidNode } from '../task-follow.ts';
+import { finishTask } from '../task-follow.ts';
 
 const sections = ['mail', 'oci', 'system', 'turnkeylinux'] as const;
 const buildOptions = ['suite', 'arch', 'mirror', 'filename'] as const;
@@ -95,8 +95,7 @@ const remove: LocalCommand = {
       throw new UsageError(`'${volid}' is no volume id of a template`, 'pveam remove');
     const path = `${nodePath(session)}/storage/${encodeURIComponent(storage)}/content/${encodeURIComponent(volid)}`;
     const { data } = await session.api.call('DELETE', path, {});
-    if (upidNode(data) === undefined) return exitCode.ok;
-    return followAndReport(session, data as string, session.output.quiet ? () => {} : session.system.out);
+    return finishTask(session, data, { write: session.system.out });
   },
 };
 
@@ -129,7 +128,7 @@ const build: LocalCommand = {
       return value === undefined ? [] : [[name, value] as const];
     });
     const { data } = await session.api.call('POST', path, Object.fromEntries(given));
-    return followAndReport(session, String(data), session.output.quiet ? () => {} : session.system.out);
+    return finishTask(session, data, { write: session.system.out });
   },
 };
 

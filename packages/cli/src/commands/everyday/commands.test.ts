@@ -257,6 +257,18 @@ test.each(['pct restore 100 local:backup/b --force 1', 'qmrestore local:backup/b
   },
 );
 
+test.each(['pct restore 105 local:backup/b', 'qmrestore local:backup/b 105', 'pveam remove local:vztmpl/a'])(
+  '%s prints only the UPID with --detach',
+  async (line) => {
+    const upid = 'UPID:pve1:1:1:1:qmrestore:105:root@pam:';
+    const responses = new Proxy(
+      {},
+      { get: (_, key) => (String(key).startsWith('dry-run') ? { consequences: [] } : upid) },
+    );
+    expect(await run(`${line} --detach`, responses)).toMatchObject({ code: 0, out: `${upid}\n` });
+  },
+);
+
 test('restores the newest backup of a guest that has had two VMIDs, with its MAC addresses', async () => {
   const { changes } = await run('ryokan restore mail', {
     ...backups,

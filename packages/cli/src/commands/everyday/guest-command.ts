@@ -4,7 +4,7 @@ import { type CommandSpec, guestFormat } from '../../command.ts';
 import { ApiError, errorText, exitCode, exitCodeOf } from '../../errors.ts';
 import type { Params, Verb } from '../../manifest.ts';
 import type { Session } from '../../session.ts';
-import { followAndReport, upidNode } from '../../task-follow.ts';
+import { finishTask } from '../../task-follow.ts';
 import { findGuest, findGuests, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 
 export const guestHelp = { guest: { description: 'Name or VMID of a VM or container, on any node.' } };
@@ -83,20 +83,6 @@ export async function runTask(
 ): Promise<number> {
   const { data } = await session.api.call(verb, path, params);
   return finishTask(session, data, { alwaysWaits });
-}
-
-/** The second half of `runTask`. `data` is the response to the request. */
-export async function finishTask(
-  session: Session,
-  data: unknown,
-  { alwaysWaits = false } = {},
-): Promise<number> {
-  const { system, output, rawOptions } = session;
-  if (upidNode(data) === undefined) return exitCode.ok;
-  if (rawOptions.detach !== '1' || alwaysWaits)
-    return followAndReport(session, String(data), output.quiet ? () => {} : system.err);
-  system.out(`${data}\n`);
-  return exitCode.ok;
 }
 
 /** Continues after a failure, but not after Ctrl-C. Returns the exit code of the last failure. */

@@ -4,11 +4,11 @@ import type { ParamValues } from '../../arguments.ts';
 import { ApiError, exitCode } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import type { Session } from '../../session.ts';
+import { finishTask } from '../../task-follow.ts';
 import { serviceHelp, serviceOf, serviceParam, stackPath } from '../stacks/services.ts';
 import { type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 import {
   currentStatus,
-  finishTask,
   forEachGuest,
   type GuestStatus,
   guestHelp,

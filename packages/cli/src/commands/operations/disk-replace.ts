@@ -6,7 +6,7 @@ import { type LocalCommand, singleParam } from '../../local-command.ts';
 import { isRecord, machineReadableText } from '../../output/render.ts';
 import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
-import { followAndReport, upidNode } from '../../task-follow.ts';
+import { finishTask } from '../../task-follow.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -90,7 +90,6 @@ export const diskReplaceCommand: LocalCommand = {
       singleParam(parsed, 'yes') === '1' ? 'yes' : await ask(session, `${planText(plan)}Continue (yes/no)? `);
     if (!/^y(?:es)?$/i.test(answer.trim())) throw new LocalError('nothing was changed');
     const { data } = await api.call('POST', `${base}/replace`, params);
-    if (upidNode(data) === undefined) return exitCode.ok;
-    return followAndReport(session, String(data), output.quiet ? () => {} : system.out);
+    return finishTask(session, data, { write: system.out });
   },
 };
