@@ -9,8 +9,8 @@ import type { ProbeResult, ServiceCheck, Verdict } from './types.ts';
 
 const roundMs = 2000;
 const maxProbesPerRound = 16;
-/** At one command in this time, each may take 34 ms of CPU time before all of them use 2 % of a core. */
-export const commandSpacingSeconds = 1.7;
+/** At one command in this time, each may take 50 ms of CPU time before all of them use 2 % of a core. */
+export const commandSpacingSeconds = 2.5;
 const maxExtendedSeconds = 600;
 const retrySeconds = 10;
 
