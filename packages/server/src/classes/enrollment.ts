@@ -116,6 +116,10 @@ export async function applyQuotas(
   const earlier =
     end === undefined || end === applied.end ? undefined : poolEndingBefore(store, target.pool, end);
   if (earlier !== undefined) task.warn(endsEarlier(earlier));
+  if (end !== undefined && end !== applied.end && end * 1000 <= Date.now())
+    task.warn(
+      msg`[class.endHasPassed] The end date of the class has passed, so its members cannot start their guests.`,
+    );
   await savePlan(store, target, { applied: { limits: plan.limits, end: plan.end } }, task.user);
 }
 

@@ -50,7 +50,7 @@ function requireTemplate(services: GuestServices, caller: Caller, vmid: number):
   const guest = loadGuest(services, vmid);
   if (allCachedImages(services).some((image) => image.vmid === vmid))
     throw new ParameterError({
-      templates: msg`[quota.cachedImage] template ${vmid} is a cached image, which has no network and almost no memory. Launch a VM from the image, and convert that VM to a template`,
+      templates: msg`[quota.cachedImage] template ${vmid} is a cached image, which has no network and almost no memory. Specify the image by its name, which 'ryokan image list' shows`,
     });
   if (guest.config.properties.template === '1') return guest;
   throw new ParameterError({

@@ -277,6 +277,14 @@ test('warns if the end date of the class is later than that of the ceiling', asy
   expect(warn.mock.calls).toMatchObject([[{ id: 'class.endBeyondPool' }]]);
 });
 
+test('warns if the end date of the class has passed', async () => {
+  const { runAs } = await setUpTeacher();
+  const [run, warn] = [runAs(sato), vi.fn()];
+  const request = { node: 'pve1', poolid, roster: rosterOf('ann'), end: 1_577_836_800 };
+  await applyClass({ ...run, task: { ...run.task, warn } }, request);
+  expect(warn.mock.calls).toMatchObject([[{ id: 'class.endHasPassed' }]]);
+});
+
 test('keeps only the member whose network a guest outside the class uses', async () => {
   const { store, create, target, remove } = await setUpTeacher();
   await create();
