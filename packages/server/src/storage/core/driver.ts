@@ -449,7 +449,7 @@ export interface DriverHost {
    * `release` calls this before it prepares an image.
    */
   claimVolumes?(vmid: number): Promise<void>;
-  /** Writes a line to the log of the running task. */
+  /** Writes a line to the log of the running task. Without a task, as in a synchronous hotplug, it goes to the node's log. */
   logToTask?(line: AnyText): void;
   /** Returns whether this node uses persistent reservations on a LUN. */
   isRegisteredWith?(wwid: string): boolean;

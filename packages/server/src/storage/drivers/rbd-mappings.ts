@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readlink, rename, rm, symlink } from 'node:fs/promises';
+import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -46,6 +47,23 @@ export class MappingRefusedError extends RyokanError {
     );
   }
 }
+
+/** `rbd map` exits with the kernel's errno. These report an outage or a shortage, not something that the kernel lacks. */
+const transientCodes: readonly number[] = (
+  [
+    'EINTR',
+    'EAGAIN',
+    'ENOMEM',
+    'ENETUNREACH',
+    'ENOTCONN',
+    'ETIMEDOUT',
+    'ECONNREFUSED',
+    'EHOSTUNREACH',
+  ] as const
+).map((name) => constants.errno[name]);
+
+/** The code is -1 after our own timeout or a signal. */
+const isRefusal = ({ code }: ExecError): boolean => code > 0 && !transientCodes.includes(code);
 
 const isRecordable = ({ hasOwnClient, snapshotId }: Mapping): boolean =>
   hasOwnClient && snapshotId === undefined;
@@ -98,8 +116,7 @@ export class KernelMappings {
       await this.ceph
         .rbd(['map', this.specOf(name), '--options', [...commonOptions, ...options].join(',')])
         .catch((error: unknown) => {
-          // The code is -1 after a timeout or a signal, which say nothing about the kernel.
-          throw error instanceof ExecError && error.code > 0 ? new MappingRefusedError(name, error) : error;
+          throw error instanceof ExecError && isRefusal(error) ? new MappingRefusedError(name, error) : error;
         });
     }
     const mapping = await find();

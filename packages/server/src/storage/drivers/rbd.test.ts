@@ -27,7 +27,7 @@ const program = (home: string) => `#!/bin/sh
 shift 4
 cd ${home}
 echo "$*" >> calls
-[ -e fail-$1 ] && exit 1
+[ -e fail-$1 ] && exit $(grep . fail-$1 || echo 1)
 devices=sys/bus/rbd/devices
 case $1 in
   fsid) echo '{"fsid":"'$(cat fsid)'"}' ;;
@@ -129,6 +129,12 @@ it.each([
   await cause();
   expect((await sourceForVm(await driverOf('aaaa', ''))).driver).toBe('rbd');
   expect(taskLog).toEqual([expect.stringMatching(reason)]);
+});
+
+it('does not fall back to the key if the kernel times out', async () => {
+  await writeFile(join(root, 'fail-map'), '110');
+  await expect(sourceForVm(await driverOf('aaaa', ''))).rejects.toThrow();
+  expect(taskLog).toEqual([]);
 });
 
 it('does not fall back to the key if the client of a mapping cannot be recorded', async () => {

@@ -133,7 +133,7 @@ export class DriverCache {
     const claimVolumes = async (vmid: number) => this.context.claims?.claim(vmid);
     const isRegisteredWith = (wwid: string) =>
       catalog.sanRegistration.read(this.context.store, this.context.node)?.luns[wwid] !== undefined;
-    const logToTask = (line: AnyText) => this.context.logToTask?.(line);
+    const { log, logToTask = (line: AnyText) => log.warn(String(line)) } = this.context;
     const host = { ...driverHost(this.context, config.storage), claimVolumes, isRegisteredWith, logToTask };
     const createFor = (fileSystem: string | undefined) =>
       fileSystem && type.createOnNetwork
