@@ -111,3 +111,10 @@ test('generates fallbacks that nft loads', (context) => {
   });
   expect(status, stderr).toBe(0);
 });
+
+test('reports a blocking rule whose alias has changed to the other address family', () => {
+  const problemsWith = (cidr: string) =>
+    compile(`[ALIASES]\nbad ${cidr}\n`, '[RULES]\nIN DROP -source bad -dest 10.0.0.0/8\n').problems;
+  expect(problemsWith('2001:db8::1')).toContain('the rule blocks nothing');
+  expect(problemsWith('203.0.113.1')).toBe('');
+});

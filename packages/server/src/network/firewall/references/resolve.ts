@@ -4,7 +4,7 @@
  */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
-import { type FirewallNameScope, setContent, unresolvedMembers } from '../compile-rule.ts';
+import { addressRanges, type FirewallNameScope, setContent, unresolvedMembers } from '../compile-rule.ts';
 import { documentProblems, entryLines, type FirewallDocument, type Line, sections } from '../document.ts';
 import { dropAll, fallbackRules, type Rule } from '../rule.ts';
 
@@ -22,7 +22,7 @@ export interface ResolvedRule {
 type Report = FirewallNameScope['report'];
 
 export const failsClosedText = (problem: AnyText): Text =>
-  msg`[firewall.failsClosed] ${problem}. Until this is corrected, all traffic that it could apply to is blocked`;
+  msg`[firewall.failsClosed] ${problem}. Until this is corrected, all traffic that it could apply to is blocked, except for the management access to the nodes`;
 
 export const isFailsClosedText = (text: AnyText): boolean =>
   text instanceof Text && text.id === failsClosedText('').id;
@@ -101,11 +101,32 @@ function resolveRule(rule: Rule, names: FirewallNameScope, where: string, report
       return true;
     }
   });
-  if (unsafe.length === 0) return [{ rule, names }];
+  if (unsafe.length === 0) {
+    if (!accepts && hasNoCommonFamily(rule, names))
+      at(
+        where,
+        report,
+      )(
+        msg`[firewall.mixedFamilies] the rule blocks nothing, because its source and its destination are not both IPv4 or both IPv6. Correct the rule, or its alias or IP set`,
+      );
+    return [{ rule, names }];
+  }
   if (accepts) return [];
   const widened = { ...rule, ...Object.fromEntries(unsafe.map((field) => [field, undefined])) };
   // The known members of a set stay blocked even where a fallback makes an exception.
   return [...(isUnknown ? [] : [{ rule, names }]), { rule: widened, names, fallback: 'conditions' }];
+}
+
+/** An empty IP set does not count, because it is meant to match nothing. */
+function hasNoCommonFamily(
+  { source, dest }: Rule,
+  { report: _report, ...names }: FirewallNameScope,
+): boolean {
+  if (source === undefined || dest === undefined) return false;
+  const familiesOf = (text: string) =>
+    new Set(([4, 6] as const).filter((family) => addressRanges(names, text, family).length > 0));
+  const [from, to] = [familiesOf(source), familiesOf(dest)];
+  return from.size > 0 && to.size > 0 && from.isDisjointFrom(to);
 }
 
 /** Returns a rule that blocks all inbound traffic if the datacenter's `blacklist` has an unresolved member. */

@@ -19,7 +19,10 @@ export const firewall = {
   'firewall.useInSet': 'IP セット「{0}」({1})',
   'firewall.implicitSetRenamed':
     'IP セット「{0}」は、この名前のときだけ通信をフィルタリングします。フィルタリングをやめるには、IP セットを削除してください。',
-  'firewall.failsClosed': '{0} 修正されるまで、該当する可能性のある通信はすべて遮断されます。',
+  'firewall.failsClosed':
+    '{0} 修正されるまで、ノードへの管理アクセスを除き、該当する可能性のある通信はすべて遮断されます。',
+  'firewall.mixedFamilies':
+    '送信元と宛先で IPv4 と IPv6 が一致しないため、このルールは何も遮断しません。ルール、またはそのエイリアスや IP セットを修正してください。',
   'firewall.noOption': 'オプション「{0}」は存在しません。',
   'firewall.noAlias': 'エイリアスは存在しません。',
   'firewall.aliasExists': 'エイリアス「{0}」はすでに存在します。',
