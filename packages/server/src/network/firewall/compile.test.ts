@@ -124,7 +124,7 @@ test('reports invalid datacenter options, IP set members and group rules', () =>
   });
   expect(problems.map((problem) => String(problem.text))).toEqual([
     expect.stringMatching(/^firewall\/cluster.fw line 4: /),
-    expect.stringMatching(/^IP set blacklist: there is no alias 'nobody'. .* is blocked$/),
+    expect.stringMatching(/^IP set blacklist: there is no alias 'nobody'. .* is blocked, /),
     "firewall/cluster.fw group web: there is no alias 'nobody'",
     expect.stringMatching(/^firewall\/cluster.fw: policy_in is 'DORP'.* using DROP$/),
   ]);
