@@ -60,11 +60,11 @@ it('limits the length and outline of task pages, but not of reference pages', ()
     'index.md': '# Manual\n## Tasks\n- [A](a.md)\n- [B](b.md)\n- [C](c.md)\n## Reference\n- [D](d.md)',
     'a.md': task + 'word '.repeat(1197),
     'b.md': task + 'word '.repeat(1198),
-    'c.md': '# C\n## Steps',
+    'c.md': '# C\n## Steps\n## Prerequisites',
     'd.md': 'word '.repeat(2000),
   });
   expect(taskPageProblems(pages)).toEqual([
     expect.stringContaining('b.md: 1201 words'),
-    expect.stringContaining("c.md: a task page needs '## Prerequisites'"),
+    expect.stringContaining('c.md: a task page needs its steps'),
   ]);
 });

@@ -85,8 +85,8 @@ export function taskPageProblems(pages: readonly Page[]): string[] {
           `${path}: ${words} words exceed the limit of ${maxTaskWords}; split the task, or move details to a reference page`,
         );
       const parts = headings.filter(({ depth }) => depth === 2).map(({ text }) => text);
-      if (parts.length < 2 || parts[0] !== 'Prerequisites')
-        problems.push(`${path}: a task page needs '## Prerequisites' first, then its steps`);
+      if (parts.every((part) => part === 'Prerequisites') || parts.includes('Prerequisites', 1))
+        problems.push(`${path}: a task page needs its steps under headings, after any '## Prerequisites'`);
       return problems;
     });
 }
