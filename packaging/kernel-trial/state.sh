@@ -8,10 +8,10 @@ running=$(uname -r)
 #   accepted    ID of the kernel that boots without a trial
 #   failed      ID of the kernel that has not passed its trial
 #   reason      boot, interrupted, unhealthy or unwritable
-#   missing     what an unhealthy kernel lacked: daemon, gateway and names of interfaces
+#   missing     what an unhealthy kernel lacked: daemon, and items of the baseline
 #   unverified  set until the proven kernel has shown whether it lacks the same
 #   attempt     a counter that distinguishes the trials of one kernel
-#   network     the interfaces, and the word gateway, that work under the proven kernel
+#   baseline    what works under the proven kernel: interfaces, gateway, module:NAME and controller:PCI_ADDRESS
 state_name=ryokan-kernel.env
 state=$grub/$state_name
 
@@ -58,4 +58,23 @@ gateway_responds() {
     done
     exit 1
   }
+}
+
+# Prints the PCI addresses of the controllers that have local disks. USB disks and the LUNs of a SAN come and go.
+disk_controllers() {
+  readlink "$root"/sys/block/sd* "$root"/sys/block/vd* "$root"/sys/block/nvme* |
+    sed -En '\,/(usb|rport-|session)[0-9],d; s|.*/([0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7])/.*|\1|p' | sort -u
+}
+
+storage_modules='btrfs xfs dm_thin_pool dm_crypt dm_multipath nfs nfsv3 nfsv4 cifs ceph rbd iscsi_tcp'
+
+# Prints what the active storages need from the kernel. Servers are left out, so that an outage fails no kernel.
+used_storage() {
+  for module in $storage_modules; do
+    if grep -qs '^[1-9]' "$root/sys/module/$module/refcnt"; then printf 'module:%s ' "$module"; fi
+  done
+  # The reference counts of these two do not show whether they are in use.
+  if grep -qs . "$root"/proc/spl/kstat/zfs/*/state; then printf 'module:zfs '; fi
+  if grep -qsx tcp "$root"/sys/class/nvme/*/transport; then printf 'module:nvme_tcp '; fi
+  for address in $(disk_controllers); do printf 'controller:%s ' "$address"; done
 }

@@ -99,6 +99,13 @@ describe('LVM with BIOS', { timeout }, () => {
     expect((await boot(machine)).output).toContain(`Kernel ${newKernel} has failed its trial`);
     expect(await boot(machine)).toMatchObject(failure('eth0 had no link, the gateway did not respond'));
   });
+
+  it('keeps skipping that kernel when GRUB has no writable place', async () => {
+    await boot(machine, 'rm -f /etc/ryokan/boot-partitions; umount /boot/efi || :; update-grub');
+    const next = await boot(machine);
+    expect(next.read('boot/grub/grub.cfg')).toContain('problem=no-place');
+    expect(next).toMatchObject(failure('eth0 had no link, the gateway did not respond'));
+  });
 });
 
 describe('md mirror with Secure Boot', { timeout }, () => {

@@ -36,8 +36,11 @@ export const isKernelOnTrial = (root = '/'): boolean =>
 export const kernelTrialHold = (root = '/'): Text | undefined =>
   isKernelOnTrial(root) ? msg`[updates.trialHold] the node's new kernel is still on trial` : undefined;
 
+export const hasFailedTrial = ({ plan, state }: TrialRecords): boolean =>
+  plan?.id !== undefined && state.failed === plan.id && plan.kernel !== plan.fallback;
+
 /** Returns the release that GRUB skips, because it has failed its trial. */
-export const failedKernel = ({ plan, state }: TrialRecords): string | undefined =>
-  plan && !plan.problem && state.failed === plan.id && plan.kernel !== plan.fallback
-    ? plan.kernel
+export const failedKernel = (records: TrialRecords): string | undefined =>
+  hasFailedTrial(records) && [undefined, 'no-place'].includes(records.plan?.problem)
+    ? records.plan?.kernel
     : undefined;

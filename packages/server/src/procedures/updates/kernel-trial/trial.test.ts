@@ -71,6 +71,54 @@ describe('the verdict', () => {
     expect(await node.watch()).toBe(rebootTime);
   });
 
+  it('does not count the time in the initramfs', async () => {
+    const node = await machineWithNewKernel();
+    await node.start(newKernel, 'running');
+    node.remove('daemon');
+    node.write('proc/uptime', '1900.00\n');
+    node.write('at-2200', 'touch daemon');
+    expect([await node.watch(), node.proven()]).toEqual([undefined, newKernel]);
+  });
+
+  it.each(['fsck', 'run/systemd/ask-password/ask.1'])('stops the clock during %s', async (path) => {
+    const node = await machineWithNewKernel();
+    await node.start(newKernel, 'running');
+    node.remove('daemon');
+    node.write('booting');
+    node.write(path, 'waiting');
+    node.write('at-2000', `rm ${path}`);
+    expect(await node.watch()).toBe(3700);
+  });
+
+  const withStorages = (node: TrialMachine) => {
+    node.write('proc/spl/kstat/zfs/tank/state', 'ONLINE');
+    node.write('sys/module/nfs/refcnt', '2');
+    node.write('sys/module/cifs/refcnt', '0');
+    node.addDisk('sda', 'pci0000:00/0000:00:01.0/0000:03:00.0/host0/target0:0:0/0:0:0:0');
+    node.addDisk('sdb', 'pci0000:00/0000:00:14.0/usb2/2-1/host1');
+    node.addDisk('sdc', 'pci0000:00/0000:04:00.0/host2/rport-2:0-0');
+  };
+
+  it.each<[string, (node: TrialMachine) => void]>([
+    ['the storage module zfs could not be loaded', (node) => node.write('lacks-zfs')],
+    ['the storage module nfs could not be loaded', (node) => node.write('lacks-nfs')],
+    ['the controller 0000:03:00.0 had no disks', (node) => node.remove('sys/block')],
+  ])('returns to the old kernel if %s', async (reason, change) => {
+    const node = await machineWithNewKernel(withStorages);
+    await node.start(newKernel, 'running');
+    change(node);
+    expect(await node.watch()).toBe(600);
+    expect(node.notice().split(': ')[1]).toBe(reason);
+  });
+
+  it('keeps a kernel although a NAS, a SAN, a USB disk and an unused module are missing', async () => {
+    const node = await machineWithNewKernel(withStorages);
+    await node.start(newKernel, 'running');
+    for (const path of ['sys/module/nfs', 'sys/block/sdb', 'sys/block/sdc']) node.remove(path);
+    node.write('lacks-cifs');
+    expect([await node.watch(), node.proven()]).toEqual([undefined, newKernel]);
+  });
+
   it('keeps a kernel whose network was equally down at the last shutdown', async () => {
     const node = await machineWithNewKernel((machine) => [link, 'gateway'].forEach(machine.remove));
     await node.start(newKernel, 'running');
@@ -82,7 +130,7 @@ describe('the verdict', () => {
     node.remove(link);
     await node.start(newKernel, 'running');
     expect(await node.watch()).toBe(600);
-    await node.control('record-network');
+    await node.control('record-baseline');
     await node.start(oldKernel, 'failed');
     expect([await node.watch(), node.state()]).toEqual([undefined, 'pending']);
   });
@@ -117,6 +165,36 @@ describe('a failed kernel', () => {
     const node = await afterPanic();
     await node.updateGrub();
     expect(node.notice()).toContain('it did not boot');
+  });
+
+  it('stays skipped while GRUB has no writable place, and gets no retry until it has one', async () => {
+    const node = await afterPanic();
+    node.remove('boot/efi');
+    await node.updateGrub();
+    await run('grub-script-check', [join(node.root, 'boot/grub/grub.cfg')]);
+    expect(node.read('boot/grub/grub.cfg')).toMatch(/problem=no-place.*set default=ryokan-proven/s);
+    await expect(decideKernel('retry', node.machine)).rejects.toThrow('/boot/efi');
+    expect([node.state(), rebootReasons(node.machine)]).toEqual(['failed', undefined]);
+    expect(trialFindings(kernelTrial(node.machine))).toHaveLength(1);
+    node.write('boot/efi/EFI');
+    await decideKernel('retry', node.machine);
+    expect(node.state()).toBe('pending');
+  });
+
+  it("remains a finding if GRUB's settings may select it", async () => {
+    const node = await afterPanic();
+    vi.stubEnv('GRUB_DEFAULT', 'saved');
+    await node.updateGrub();
+    expect(trialFindings(kernelTrial(node.machine))).toMatchObject([
+      { text: expect.stringContaining('the next reboot may start it') },
+    ]);
+  });
+
+  it('is named in a warning at the removal of the package', async () => {
+    const node = await machineWithNewKernel();
+    expect((await node.control('warn-of-removal')).stderr).toBe('');
+    await node.start(oldKernel, 'failed');
+    expect((await node.control('warn-of-removal')).stderr).toContain(`apt remove linux-image-${newKernel}`);
   });
 
   it.each([

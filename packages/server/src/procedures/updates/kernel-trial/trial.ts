@@ -12,6 +12,7 @@ import { type Machine, thisMachine, unbootedKernel } from '../reboot.ts';
 import {
   controlProgram,
   failedKernel,
+  hasFailedTrial,
   isKernelOnTrial,
   readTrialRecords,
   type TrialRecords,
@@ -20,6 +21,8 @@ import {
 export interface KernelTrial {
   readonly state: KernelTrialState;
   readonly notice: Text;
+  /** The kernel has failed its trial, but GRUB may not skip it. */
+  readonly mayBootFailed?: true;
 }
 
 /**
@@ -36,6 +39,12 @@ export function kernelTrial(machine = thisMachine(), isKernelExpected = false): 
     };
   const obstacle = trialObstacle(machine, records);
   const unbooted = unbootedKernel(machine);
+  if (obstacle && hasFailedTrial(records))
+    return {
+      state: 'unavailable',
+      notice: msg`[updates.trialFailedMayBoot] Kernel ${kernel} has failed its trial, but the next reboot may start it, because ${obstacle}`,
+      mayBootFailed: true,
+    };
   if (obstacle) return unbooted || isKernelExpected ? unavailable(obstacle) : undefined;
   if (failedKernel(records))
     return {
@@ -64,7 +73,8 @@ const unavailable = (reason: Text): KernelTrial => ({
   notice: msg`[updates.trialUnavailable] The node cannot return to the old kernel by itself if the new one fails, because ${reason}. Make sure that you can reach its console`,
 });
 
-function trialObstacle({ root }: Machine, { plan, state }: TrialRecords): Text | undefined {
+function trialObstacle({ root }: Machine, records: TrialRecords): Text | undefined {
+  const { plan, state } = records;
   const read = (path: string) => readTextIfPresent(join(root, path)) ?? '';
   if (!existsSync(join(root, controlProgram)))
     return msg`[updates.trialNeedsPackage] Ryokan was not installed from its Debian package`;
@@ -76,7 +86,7 @@ function trialObstacle({ root }: Machine, { plan, state }: TrialRecords): Text |
   // The kernel may have been proven since the menu was written. It is then the fallback of the next one.
   if (plan.problem === 'no-fallback' && state.proven !== plan.kernel)
     return msg`[updates.trialNoFallback] the kernel that last worked is no longer installed`;
-  if (plan.problem === 'no-place')
+  if (plan.problem === 'no-place' && !failedKernel(records))
     return msg`[updates.trialNoPlace] GRUB can write neither to an EFI system partition nor to /boot`;
   return undefined;
 }
@@ -90,12 +100,21 @@ function failureReason({ reason, missing = '' }: TrialRecords['state']): AnyText
   const describe = (item: string) => {
     if (item === 'daemon') return msg`[updates.trialNoDaemon] the daemon did not start`;
     if (item === 'gateway') return msg`[updates.trialNoGateway] the gateway did not respond`;
+    const [, kind, name = ''] = /^(module|controller):(.+)/.exec(item) ?? [];
+    if (kind === 'module') return msg`[updates.trialNoModule] the storage module ${name} could not be loaded`;
+    if (kind === 'controller') return msg`[updates.trialNoDisks] the controller ${name} had no disks`;
     return msg`[updates.trialNoLink] ${item} had no link`;
   };
   return joinTexts(missing.trim().split(' ').map(describe), ', ');
 }
 
 export function trialFindings(trial: KernelTrial | undefined): Finding[] {
+  if (trial?.mayBootFailed)
+    return [
+      finding('kernel-trial-failed', 'warning', trial.notice, {
+        remedy: msg`[updates.trialRemoveRemedy] Before you reboot, remove that kernel, or make sure that GRUB selects another one`,
+      }),
+    ];
   if (trial?.state !== 'failed') return [];
   const remedy = msg`[updates.trialRemedy] Wait for a newer kernel, or remove the cause, run 'pvenode updates retry-kernel' and reboot. 'journalctl --boot -1' has the log of a kernel that got far enough to write one`;
   return [finding('kernel-trial-failed', 'warning', trial.notice, { remedy })];

@@ -1,5 +1,14 @@
 /** Runs the scripts of packaging/kernel-trial in a folder, with stand-ins for the kernel, systemd and the clock. */
-import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { onTestFinished, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
@@ -18,6 +27,7 @@ export const [oldKernel, newKernel, newerKernel] = [
 const programs = {
   'bin/uname': 'cat release',
   'bin/ip': '[ "$1" = -6 ] || echo default via 192.0.2.1 dev vmbr0 onlink',
+  'bin/modprobe': '[ ! -e lacks-$2 ]',
   'bin/ping': '[ -e gateway ]',
   'bin/findmnt': '[ -d boot/efi ] && echo AB12-CD34',
   'bin/grub-probe':
@@ -30,6 +40,7 @@ echo $now.00 >proc/uptime
   'bin/systemctl': `case $1 in
   is-active) [ -e daemon ] ;;
   is-system-running) if [ -e booting ]; then echo starting; else echo degraded; fi ;;
+  list-units) [ ! -e fsck ] || echo systemd-fsck@dev-sdb1.service ;;
   reboot) cut -d . -f 1 proc/uptime >rebooted ;;
 esac`,
   'bin/update-grub': '"$DPKG_ROOT/usr/lib/ryokan/kernel-trial/grub-menu" >boot/grub/grub.cfg',
@@ -84,6 +95,12 @@ export class TrialMachine {
     writeFileSync(join(this.root, path), text);
   }
 
+  /** `controller` is the path of the disk's parent in /sys/devices. */
+  addDisk(name: string, controller: string): void {
+    mkdirSync(join(this.root, 'sys/block'), { recursive: true });
+    symlinkSync(`../devices/${controller}/block/${name}`, join(this.root, 'sys/block', name));
+  }
+
   async install(release: string, content = release): Promise<void> {
     this.write(`boot/vmlinuz-${release}`, content);
     await this.updateGrub();
@@ -115,6 +132,6 @@ export async function machineWithNewKernel(prepare?: (machine: TrialMachine) => 
   const machine = new TrialMachine();
   await machine.install(newKernel);
   prepare?.(machine);
-  await machine.control('record-network');
+  await machine.control('record-baseline');
   return machine;
 }

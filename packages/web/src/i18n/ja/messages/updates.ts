@@ -64,6 +64,12 @@ export const updates = {
   'updates.trialInterrupted': '試験中にマシンがクラッシュしたか、再起動されました',
   'updates.trialNoDaemon': 'デーモンが起動しませんでした',
   'updates.trialNoGateway': 'ゲートウェイが応答しませんでした',
+  'updates.trialNoModule': 'ストレージのモジュール {0} を読み込めませんでした',
+  'updates.trialNoDisks': 'コントローラ {0} のディスクが見つかりませんでした',
+  'updates.trialFailedMayBoot':
+    'カーネル {0} は試験起動に失敗しましたが、次回の再起動で起動する可能性があります。理由: {1}。',
+  'updates.trialRemoveRemedy':
+    '再起動する前に、そのカーネルを削除するか、GRUB が別のカーネルを選択することを確認してください。',
   'updates.trialNoLink': '{0} がリンクアップしませんでした',
   'updates.trialRemedy':
     'より新しいカーネルを待つか、原因を取り除いてから「pvenode updates retry-kernel」を実行し、再起動してください。ログを書き込める段階まで起動していれば、「journalctl --boot -1」で確認できます。',
