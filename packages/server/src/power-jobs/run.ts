@@ -77,11 +77,9 @@ const needsForceStop = msg`[power.needsForceStop] HA powers off a guest that doe
 
 /** Returns what a user who saves the job should know about its next run. */
 export function powerJobProblems(store: ConfigStore, job: Section): Text[] {
-  const guests = guestsOfPowerJob(store, job);
-  if (guests.length === 0) return [msg`[snapshot.noGuests] the job selects no guest`];
   if (actionOf(job) === 'start' || sectionValue(job, 'force-stop') === '1') return [];
   const underHa = haGuests(store);
-  return guests.some(({ vmid }) => underHa.has(vmid)) ? [needsForceStop] : [];
+  return guestsOfPowerJob(store, job).some(({ vmid }) => underHa.has(vmid)) ? [needsForceStop] : [];
 }
 
 /** Throws if the guest is still locked after `timeoutMs`, or if another guest has taken its VMID during the run. */

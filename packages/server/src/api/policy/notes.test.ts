@@ -1,6 +1,9 @@
 import type { Method } from '@ryokan/api/method.ts';
 import { backupJobCreate, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { matchers } from '@ryokan/api/methods/cluster/notifications.ts';
+import { powerJobCreate } from '@ryokan/api/methods/guests/power-jobs.ts';
+import { snapshotJobCreate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
+import { updateJobCreate } from '@ryokan/api/methods/guests/update-jobs.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
 import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
 import { storageCreate } from '@ryokan/api/methods/storage/storage.ts';
@@ -81,4 +84,17 @@ test('points out a replication job for a guest without local disks', () => {
 test('points out a misspelled field in a notification matcher', () => {
   for (const method of [matchers.create, matchers.update])
     expect(notesOf(method, { name: 'typo' })).toEqual([expect.stringContaining("'typ'")]);
+});
+
+test.each([
+  ['snapshot', snapshotJobCreate],
+  ['power', powerJobCreate],
+  ['update', updateJobCreate],
+])('points out that a %s job selects no guest', async (type, method) => {
+  const own = testServices({ membership: {} });
+  const text = `${type}: typo\n\tschedule daily\n\ttags typo\n\taction start\n`;
+  await own.store.commit([], [{ path: 'jobs.cfg', text }], { author: 'test' });
+  expect(withNotes(own, method, { id: 'typo' }, null)).toMatchObject({
+    extra: { notes: ['the job selects no guest'] },
+  });
 });

@@ -10,6 +10,7 @@ import { presetCreate } from '@ryokan/api/methods/cluster/notification-extension
 import { matchers } from '@ryokan/api/methods/cluster/notifications.ts';
 import { powerJobCreate, powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { snapshotJobCreate, snapshotJobUpdate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
+import { updateJobCreate, updateJobUpdate } from '@ryokan/api/methods/guests/update-jobs.ts';
 import { lxcConfigSet, lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
 import { qemuConfigSet, qemuConfigSetAsync, qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
@@ -20,6 +21,7 @@ import { startObstacles } from '@ryokan/api/start-obstacles.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { selectionIn } from '../../backup/core/job-selection.ts';
+import { updateJobSection } from '../../guest-updates/jobs.ts';
 import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/guest-store.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { addressConflict } from '../../guests/network/address-conflicts.ts';
@@ -30,7 +32,7 @@ import type { Services } from '../../node/services.ts';
 import { requireSection } from '../../notifications/config.ts';
 import { subscriptionNotes } from '../../notifications/edit.ts';
 import { ruleProblems } from '../../notifications/impossible-rules.ts';
-import { powerJobSection } from '../../power-jobs/jobs.ts';
+import { guestsOfPowerJob, powerJobSection } from '../../power-jobs/jobs.ts';
 import { powerJobProblems } from '../../power-jobs/run.ts';
 import { vmidOfJob } from '../../replication/job-changes.ts';
 import { hasReplicableVolumes, noVolumesText } from '../../replication/source/volumes.ts';
@@ -46,6 +48,12 @@ type Params = Readonly<Record<string, unknown>>;
 const guestTypes: ReadonlyMap<string, GuestType> = new Map([
   ...[qemuCreate, qemuConfigSet, qemuConfigSetAsync].map(({ id }) => [id, 'qemu'] as const),
   ...[lxcCreate, lxcConfigSet].map(({ id }) => [id, 'lxc'] as const),
+]);
+
+const guestJobTypes: ReadonlyMap<string, string> = new Map([
+  ...[snapshotJobCreate, snapshotJobUpdate].map(({ id }) => [id, snapshotJobSection] as const),
+  ...[powerJobCreate, powerJobUpdate].map(({ id }) => [id, powerJobSection] as const),
+  ...[updateJobCreate, updateJobUpdate].map(({ id }) => [id, updateJobSection] as const),
 ]);
 
 /** Adds the notes on a successful call to its result. */
@@ -65,8 +73,7 @@ export function withNotes(
       ...(method.id === qemuCreate.id ? windowsDiskNotes(params) : []),
       ...nodeNotes(services, method, params),
       ...jobNotes(services, method, params),
-      ...snapshotJobNotes(services, method, params),
-      ...powerJobNotes(services, method, params),
+      ...guestJobNotes(services, method, params),
       ...replicationNotes(services, method, params),
       ...(method.id === presetCreate.id && params.subscribe !== false
         ? subscriptionNotes(services.store, String(params.name))
@@ -137,19 +144,15 @@ function nodeNotes({ membership, settings }: Services, method: Method, params: P
     .map((name) => msg`[node.notMember] There is no node '${name}'. Check the name with 'pvesh get /nodes'`);
 }
 
-function snapshotJobNotes(services: Services, method: Method, params: Params): Text[] {
-  if (method.id !== snapshotJobCreate.id && method.id !== snapshotJobUpdate.id) return [];
-  const guests = guestsOfJob(
-    services.store,
-    requireJob(services.store, snapshotJobSection, String(params.id)),
-  );
+function guestJobNotes(services: Services, method: Method, params: Params): Text[] {
+  const { store } = services;
+  const type = guestJobTypes.get(method.id);
+  if (!type) return [];
+  const job = requireJob(store, type, String(params.id));
+  const guests = type === powerJobSection ? guestsOfPowerJob(store, job) : guestsOfJob(store, job);
   if (guests.length === 0) return [msg`[snapshot.noGuests] the job selects no guest`];
-  return snapshotLimitsOf(services, guests).map(({ text }) => text);
-}
-
-function powerJobNotes({ store }: Services, method: Method, params: Params): Text[] {
-  if (method.id !== powerJobCreate.id && method.id !== powerJobUpdate.id) return [];
-  return powerJobProblems(store, requireJob(store, powerJobSection, String(params.id)));
+  if (type === powerJobSection) return powerJobProblems(store, job);
+  return type === snapshotJobSection ? snapshotLimitsOf(services, guests).map(({ text }) => text) : [];
 }
 
 function replicationNotes(services: Services, method: Method, params: Params): Text[] {
