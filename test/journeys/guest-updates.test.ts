@@ -43,7 +43,10 @@ test('shows the pending updates only after a check', { timeout }, async () => {
 
 test('brings a good update to all ten with one command, and keeps changed files', { timeout }, async () => {
   await site.shell('vm', 'echo mine >/etc/notes.conf');
-  await site.ryokan(`update ${guests.join(' ')}`);
+  const { code, stderr } = await site.attempt(`update ${guests.join(' ')}`);
+  expect(code, stderr).toBe(0);
+  // Only the first guest tries the update, so the run does not wait for the watch of the second.
+  expect(stderr).toMatch(/\(web1\): updated.*updating .*\(web2\).*updating .*\(web3\).*\(web2\): updated/s);
   expect(await versions()).toEqual(guests.map(() => 2));
   expect(await site.shell('vm', 'cat /etc/notes.conf')).toBe('mine\n');
   expect(await site.rows()).toMatchObject(guests.map(() => ({ state: 'current', updates: 0 })));
@@ -63,5 +66,5 @@ test('stops a breaking update after one guest, whose rollback brings the service
   expect(await versions()).toEqual([undefined, ...guests.slice(1).map(() => 2)]);
   await site.ryokan(`${/'ryokan (rollback [^']+)'/.exec(stderr)?.[1]} --yes`);
   await expect.poll(() => site.served('web1'), { timeout: 120_000, interval: 1000 }).toBe(2);
-  expect(await site.rowOf('web1')).toMatchObject({ state: 'unknown' });
+  expect(await site.rowOf('web1')).toMatchObject({ state: 'unknown', checked: expect.any(Number) });
 });

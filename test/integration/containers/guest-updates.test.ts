@@ -66,6 +66,49 @@ describe('the update of guests', { timeout }, () => {
     await site.shell('two', 'rm /etc/apt/sources.list.d/gone.list');
   });
 
+  test('fails a job that skips every guest', async () => {
+    await site.ryokan('pct set 101 --tags cut-off');
+    await site.shell('two', 'mv /etc/apt/sources.list /root/');
+    await site.ryokan('update-job add none --tags cut-off --schedule 2099-01-01');
+    expect(await failure('update-job run none')).toContain('every selected guest was skipped');
+    failedRuns++;
+    await site.shell('two', 'mv /root/sources.list /etc/apt/');
+  });
+
+  test('counts a held security update, and names it', async () => {
+    await site.shell('two', 'apt-mark hold notes');
+    await site.ryokan('updates two --refresh');
+    await site.shell('two', 'apt-mark unhold notes');
+    expect(await site.rowOf('two')).toMatchObject({ 'held-security': 1, 'held-packages': ['notes'] });
+  });
+
+  test('does not begin in a guest that is nearly full', async () => {
+    await site.shell('two', 'fallocate -l $(($(df -k --output=avail / | tail -n 1) - 8000))K /root/filler');
+    expect(await failure('update two')).toMatch(/has not begun, because it needs .* in the guest's \/usr/);
+    await site.shell('two', 'rm /root/filler');
+    expect(await snapshotCount(101)).toBe(0);
+  });
+
+  test('stops at a service that crashes after 10 seconds, and reports the guest as a finding', async () => {
+    await publish({ lifeSeconds: 10 });
+    expect(await failure('update one two')).toMatch(/\(one\): .*no longer do: notes/);
+    expect(await site.served('two')).toBe(1);
+    const doctor = async () => (await site.attempt('doctor')).stdout;
+    await expect
+      .poll(doctor, { timeout: 90_000, interval: 2000 })
+      .toMatch(/last update of .*one.* has failed/);
+    await site.ryokan('updates one --accept');
+  });
+
+  test('keeps the first snapshot if the package manager has aborted and the services still work', async () => {
+    await publish();
+    await site.shell('one', `echo 'DPkg::Pre-Invoke { "false"; };' >/etc/apt/apt.conf.d/abort`);
+    const wayBack = async () => /ryokan rollback 100 [\w-]+/.exec(await failure('update one'))?.[0];
+    const first = await wayBack();
+    expect([first, await wayBack()]).toEqual([expect.any(String), first]);
+    await site.shell('one', 'rm /etc/apt/apt.conf.d/abort');
+  });
+
   test('survives a restart of the daemon, and makes a backup wait', async () => {
     await publish({ before: gate });
     const update = site.attempt('update one');

@@ -12,12 +12,16 @@ export type PatchSite = Awaited<ReturnType<typeof startPatchSite>>;
 
 const repositoryPort = 8142;
 
-/** Returns the `postinst` of a version that responds with its number on port 8000. A broken one exits at its start. */
-export const notesService = (version: number, { isBroken = false, before = '' } = {}) => `${before}
+/** Returns the `postinst` of a version that responds with its number on port 8000. A broken one exits at its start, and one with `lifeSeconds` crashes after that time. */
+export const notesService = (
+  version: number,
+  { isBroken = false, before = '', lifeSeconds = 0 } = {},
+) => `${before}
 cat >/usr/local/bin/notes <<'END'
 #!/usr/bin/perl
 use IO::Socket::INET;
 ${isBroken ? 'exit 3;' : ''}
+alarm ${lifeSeconds};
 my $server = IO::Socket::INET->new(LocalPort => 8000, Listen => 5, ReuseAddr => 1) or die;
 while (my $client = $server->accept) { print $client "${version}\\n"; close $client }
 END

@@ -8,6 +8,7 @@ import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
 import { configFilesCheck } from '../config-files/health.ts';
 import { refusedEditsCheck } from '../config-files/refused-edits.ts';
+import { failedUpdatesCheck } from '../guest-updates/health.ts';
 import { guestConfigCheck, pendingReviewsCheck } from '../guests/health.ts';
 import { cephKeysCheck } from '../guests/qemu/confinement/keyless-source.ts';
 import { haProtectionCheck } from '../ha/health.ts';
@@ -78,6 +79,7 @@ export function healthChecksOf(
     updatesCheck(services),
     kernelTrialCheck(services),
     clusterUpdateCheck(services),
+    failedUpdatesCheck(services),
     unexpectedErrorsCheck,
     firewallCheck(paths, firewall),
     nodeDefaultsCheck,

@@ -63,6 +63,10 @@ export function updateRow(stored: UpdateState, guest: LiveGuest, now: number): R
       updates: pending.count,
       ...(pending.security === undefined ? {} : { security: pending.security }),
       held: pending.held,
+      ...(pending.heldNames && {
+        'held-security': pending.heldSecurity ?? 0,
+        'held-packages': pending.heldNames,
+      }),
       reboot: needsReboot ? 1 : 0,
       packages: pending.names,
     }),

@@ -26,6 +26,7 @@ import { kindOf, notRunning } from './check.ts';
 import { hasForeignImages } from './permissions.ts';
 import { lostRunUndo, type Outcome, outcomeText, sendReport } from './report.ts';
 import { readState, unresolvedUpdate } from './state.ts';
+import { watchingNote } from './verdict.ts';
 
 export interface RunRequest extends Omit<ParamsOf<typeof guestUpdatesRun>, 'vms' | 'all'> {
   readonly vmids: readonly number[];
@@ -42,6 +43,9 @@ const daemonRestartMs = 60_000;
 
 const foreignImages = msg`[patch.foreignImage] another user can choose the guest's images, so they are updated only if you name the guest`;
 
+const allSkipped = (): RyokanError =>
+  new RyokanError('failed', msg`[patch.allSkipped] every selected guest was skipped. See the task log`);
+
 /** The request has not reached a daemon, so it can be repeated. */
 const isDaemonAway = (error: unknown): boolean =>
   error instanceof Error &&
@@ -53,8 +57,12 @@ export class UpdateRun {
   private readonly uids: ReadonlyMap<number, string | undefined>;
   /** The update tasks that this run has started. */
   private readonly upids = new Set<string>();
-  /** An update has started, but its end is unknown. */
-  private isUncertain = false;
+  /** The guests whose update has started, but has no known end. */
+  private readonly uncertain = new Set<number>();
+  /** The guests whose update has only its watch left, and has shown no problem in it. */
+  private readonly watched = new Set<number>();
+  /** The packages whose update has passed a whole watch in some guest. */
+  private triedPackages = new Set<string>();
 
   constructor(
     private readonly services: BackupServices,
@@ -66,7 +74,7 @@ export class UpdateRun {
     this.uids = new Map(request.vmids.map((vmid) => [vmid, currentIdentity(services.store, vmid)?.uid]));
   }
 
-  /** Only finds the pending updates. Fails if a listed guest could not be checked. */
+  /** Only finds the pending updates. Fails if a listed guest could not be checked, or if a job could check none. */
   async check(): Promise<void> {
     const { request, task } = this;
     const problems = await this.checkAll();
@@ -74,7 +82,8 @@ export class UpdateRun {
     task.log(
       msg`[patch.checkedGuests] checked ${request.vmids.length - problems.size} of ${request.vmids.length} guests`,
     );
-    if (request.isListed && problems.size > 0)
+    const hasJobCheckedNone = request.jobId !== undefined && problems.size === request.vmids.length;
+    if ((request.isListed || hasJobCheckedNone) && problems.size > 0)
       throw new RyokanError(
         'failed',
         msg`[patch.checkFailed] guests that could not be checked: ${problems.size}`,
@@ -83,27 +92,18 @@ export class UpdateRun {
 
   async update(): Promise<void> {
     const { services, request } = this;
-    const isUnresolved = (vmid: number) => unresolvedUpdate(readState(services.store, vmid)) !== undefined;
-    const order = request.vmids.toSorted((a, b) => Number(isUnresolved(b)) - Number(isUnresolved(a)));
+    const order = request.vmids.toSorted(
+      (a, b) => Number(this.isUnresolved(b)) - Number(this.isUnresolved(a)),
+    );
     let failure: AnyText | undefined;
     this.task.undo(lostRunUndo, { job: request.jobId ?? '' });
     try {
       const problems = await this.checkAll();
       // A listed guest that cannot be updated stops the run before it changes any other.
       const blocked = order.find((vmid) => request.isListed && problems.has(vmid));
-      for (const [index, vmid] of (blocked === undefined ? order : [blocked]).entries()) {
-        const reason = problems.get(vmid) ?? (await this.install(vmid, index));
-        if (reason === undefined) continue;
-        const { last } = readState(services.store, vmid);
-        const hasChanged = isUnresolved(vmid) || (last?.result !== 'ok' && this.upids.has(last?.upid ?? ''));
-        const stops = request.isListed || hasChanged || this.isUncertain;
-        this.note(vmid, { kind: stops ? 'failed' : 'skipped', reason });
-        if (stops)
-          throw new RyokanError(
-            'failed',
-            msg`[patch.runStopped] the run has stopped at ${guestName(services.store, vmid)}: ${reason}`,
-          );
-      }
+      await this.updateInOrder(blocked === undefined ? order : [blocked], problems);
+      const kinds = [...this.outcomes.values()].map(({ kind }) => kind);
+      if (kinds.length > 0 && kinds.every((kind) => kind === 'skipped')) throw allSkipped();
     } catch (error) {
       failure = textOf(error);
       throw error;
@@ -112,6 +112,56 @@ export class UpdateRun {
       await sendReport(services, { outcomes, failure, jobId: request.jobId });
       this.task.keep();
     }
+  }
+
+  private isUnresolved(vmid: number): boolean {
+    return unresolvedUpdate(readState(this.services.store, vmid)) !== undefined;
+  }
+
+  /** Returns true if other guests have tried every update that this guest is about to get. */
+  private hasOnlyTriedUpdates(vmid: number): boolean {
+    const { packages, images } = readState(this.services.store, vmid);
+    const { count = 0, names = [] } = packages?.found ?? {};
+    const isTried = count > 0 && count === names.length && this.triedPackages.isSupersetOf(new Set(names));
+    return isTried && !images && !this.isUnresolved(vmid);
+  }
+
+  /** Only the watch of a guest that tries nothing new overlaps with the next updates. Rejects with the first failure. */
+  private async updateInOrder(vmids: readonly number[], problems: Map<number, AnyText>): Promise<void> {
+    const unfinished = new Set<number>();
+    const errors: unknown[] = [];
+    const updates: Promise<unknown>[] = [];
+    for (const [index, vmid] of vmids.entries()) {
+      if (errors.length > 0) break;
+      const mayOverlap = this.hasOnlyTriedUpdates(vmid);
+      unfinished.add(vmid);
+      const update = this.updateOne(vmid, index, problems.get(vmid))
+        .catch((error: unknown) => errors.push(error))
+        .finally(() => unfinished.delete(vmid));
+      updates.push(update);
+      if (!mayOverlap) await update;
+      await waitUntil(() => unfinished.isSubsetOf(this.watched), { intervalMs: 100 });
+    }
+    await Promise.all(updates);
+    if (errors.length === 0) return;
+    if (!this.task.signal.aborted) for (const error of errors.slice(1)) this.task.warn(textOf(error));
+    throw errors[0];
+  }
+
+  /** Throws if the run must stop. `problem` is the reason why the guest could not be checked. */
+  private async updateOne(vmid: number, index: number, problem: AnyText | undefined): Promise<void> {
+    const { store } = this.services;
+    const reason = problem ?? (await this.install(vmid, index));
+    if (reason === undefined) return;
+    const { last } = readState(store, vmid);
+    const hasChanged = this.isUnresolved(vmid) || (last?.result !== 'ok' && this.upids.has(last?.upid ?? ''));
+    const stops = this.request.isListed || hasChanged || this.uncertain.has(vmid);
+    this.note(vmid, { kind: stops ? 'failed' : 'skipped', reason });
+    if (stops)
+      throw new RyokanError(
+        'failed',
+        msg`[patch.runStopped] the run has stopped at ${guestName(store, vmid)}: ${reason}`,
+      );
   }
 
   private note(vmid: number, outcome: Outcome): void {
@@ -166,7 +216,7 @@ export class UpdateRun {
     const { services, request, task, client } = this;
     const { vmids, isListed: _isListed, jobId: _jobId, ...options } = request;
     const before = readState(services.store, vmid);
-    const { count = 0, needsReboot = false } = before.packages?.found ?? {};
+    const { count = 0, needsReboot = false, names = [] } = before.packages?.found ?? {};
     try {
       const target = this.targetOf(vmid);
       const kind = kindOf(loadGuest(services, vmid).config.properties);
@@ -178,10 +228,15 @@ export class UpdateRun {
           client.send(target.node, guestUpdateInstall, { ...target, ...options }),
         );
         this.upids.add(upid);
-        this.isUncertain = true;
-        await this.follow(vmid, upid, (fraction, note) =>
-          task.progress((index + fraction) / vmids.length, joinTexts([name, note], ': ')),
-        );
+        this.uncertain.add(vmid);
+        await this.follow(vmid, upid, (fraction, note) => {
+          // The next guest may be reporting its progress by now.
+          if (!this.watched.has(vmid))
+            task.progress((index + fraction) / vmids.length, joinTexts([name, note], ': '));
+          if (String(note) === String(watchingNote)) this.watched.add(vmid);
+          else this.watched.delete(vmid);
+        });
+        this.triedPackages = this.triedPackages.union(new Set(names));
       }
     } catch (error) {
       task.signal.throwIfAborted();
@@ -224,8 +279,10 @@ export class UpdateRun {
     const node = parseUpid(upid)?.node ?? '';
     const hasEnded = async () => {
       const status = await client.get(node, taskStatus, { node, upid });
-      onProgress?.(status.progress ?? 0, textIn(status, 'note') ?? '');
-      return status.status === 'stopped';
+      const isStopped = status.status === 'stopped';
+      // A task that has ended may keep its last note.
+      onProgress?.(status.progress ?? 0, (!isStopped && textIn(status, 'note')) || '');
+      return isStopped;
     };
     try {
       await waitUntil(hasEnded, { intervalMs: 100, maxIntervalMs: 1000, signal: task.signal });
@@ -237,7 +294,7 @@ export class UpdateRun {
           .catch(() => {});
     }
     await services.membership.catchUp();
-    this.isUncertain = false;
+    this.uncertain.delete(vmid);
     await client.waitForTask(upid, (text) =>
       task.warn(joinTexts([guestName(services.store, vmid), text], ': ')),
     );

@@ -29,6 +29,8 @@ export interface LastUpdate extends WithProblem {
   readonly snapshot?: string | undefined;
   /** What ran before that snapshot. */
   readonly services?: RunningServices | undefined;
+  /** The package manager has not finished, so the guest is in no good state even if its services work. */
+  readonly isIncomplete?: true;
 }
 
 export interface UpdateState {
@@ -77,10 +79,14 @@ export async function saveState(store: ConfigStore, vmid: number, change: Update
   await documents.update(store, [vmid], edit, { author: 'updates' });
 }
 
-/** Call this before a rollback or a restore replaces the guest's disks. */
+/** Call this before a rollback or a restore replaces the guest's disks. Only the times of the checks remain. */
 export async function forgetUpdates(store: ConfigStore, vmid: number): Promise<void> {
-  const path = documents.path(vmid);
-  if (store.get(path)) await store.commit([], [{ path, text: null }], { author: 'updates' });
+  if (!store.get(documents.path(vmid))) return;
+  const problem = msg`[patch.disksReplaced] the guest was rolled back or restored after the last check. Check again`;
+  const outdated = (checked: Checked<unknown> | undefined) =>
+    checked && { ...failedCheck(problem), time: checked.time };
+  const { packages, images } = readState(store, vmid);
+  await saveState(store, vmid, { packages: outdated(packages), images: outdated(images), last: undefined });
 }
 
 /** Call this before a guest's images change. That also settles an image update that has failed and gone back. */

@@ -10,6 +10,7 @@ import { whenReserved } from '../snapshot-jobs/reservation.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { attemptCheck, listPackages } from './check.ts';
 import type { PendingPackages } from './packages/report.ts';
+import { assertGuestHasSpace } from './packages/space.ts';
 import { type GuestWork, runStep } from './packages/step.ts';
 import {
   failedCheck,
@@ -54,6 +55,7 @@ class SystemUpdate {
   private readonly work: GuestWork;
   /** When the guest's package lists were refreshed, in seconds since the epoch. */
   private listTime = 0;
+  private isIncomplete = false;
 
   constructor(
     private readonly services: GuestServices,
@@ -78,10 +80,14 @@ class SystemUpdate {
     }
     const kept = earlier && (await this.keptWayBack(earlier, pending));
     if (!kept) await planWayBack(services, vmid, request.maySnapshot);
-    if (pending.count > 0) await runStep(work, 'download');
+    if (pending.count > 0) {
+      await assertGuestHasSpace(work);
+      await runStep(work, 'download');
+    }
     const before = await observeBefore(work, earlier?.services);
     const snapshot = kept ?? (await planWayBack(services, vmid, request.maySnapshot));
     if (!kept) await takeWayBack(services, vmid, snapshot, task);
+    this.isIncomplete = pending.count > 0;
     await this.conclude({ snapshot, services: before }, async () => {
       await this.install(pending);
       await assertWorking(work, before, request.waitSeconds);
@@ -91,7 +97,7 @@ class SystemUpdate {
     );
   }
 
-  /** Returns the snapshot of an earlier update if the guest is still broken. A new one would be no way back. */
+  /** Returns the snapshot of an earlier update if the guest is still broken or half updated. A new one would be no way back. */
   private async keptWayBack(earlier: LastUpdate, pending: PendingPackages): Promise<string | undefined> {
     const { services, vmid, task, work } = this;
     const name = this.existing(earlier.snapshot);
@@ -100,7 +106,8 @@ class SystemUpdate {
         () => true,
         () => false,
       );
-    if (name === undefined || (!pending.isHalfInstalled && (await works()))) return undefined;
+    const isHalfUpdated = earlier.isIncomplete || pending.isHalfInstalled;
+    if (name === undefined || (!isHalfUpdated && (await works()))) return undefined;
     return (await renewWayBack(services, vmid, name, task)) ? name : undefined;
   }
 
@@ -123,6 +130,7 @@ class SystemUpdate {
     const packages = failedCheck(msg`[patch.changed] an update has changed the packages. Check again`);
     await saveState(services.store, vmid, { packages });
     if (before.count > 0) await runStep(work, 'upgrade');
+    this.isIncomplete = false;
     let after = await this.list();
     if (after.needsReboot && request.mayReboot) {
       await this.reboot();
@@ -171,6 +179,7 @@ class SystemUpdate {
           result,
           snapshot,
           services: result === 'ok' ? undefined : before,
+          ...(this.isIncomplete && { isIncomplete: true }),
           ...withTexts({ problem }),
         },
       });

@@ -1,15 +1,16 @@
 /** Decides whether a system works after its update. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { defaultWatchSeconds } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { loadGuest } from '../guests/guest.ts';
 import { findServiceCheck } from '../guests/service-check/definition.ts';
-import { requireHealthyService } from '../guests/service-check/wait.ts';
+import { requireHealthyService, verdictText, waitForService } from '../guests/service-check/wait.ts';
 import { listOf } from '../host/health-check.ts';
 import { deadline } from '../util/deadline.ts';
 import { retryWhile, waitUntil } from '../util/wait-until.ts';
 import {
   findRegression,
+  type Observation,
   observe,
   type RunningServices,
   restartedUnits,
@@ -17,8 +18,9 @@ import {
 } from './observation.ts';
 import { type GuestWork, runShell } from './packages/step.ts';
 
-/** A service that an upgrade has just restarted must stay up for this long. */
-const settleMs = 3000;
+/** The task's note while the services are up, and have not failed since they came up. A run reads it. */
+export const watchingNote = msg`[patch.watching] checking that the services stay up`;
+
 const servicesTimeout = deadline(120_000, 'cpu');
 const bootTimeout = deadline(600_000, 'cpu');
 
@@ -48,52 +50,79 @@ export async function waitForBoot(work: GuestWork): Promise<void> {
   });
 }
 
-/** Throws unless the guest passes its service check or, without one, still runs what it ran before. */
+interface Problem {
+  readonly reason: AnyText;
+  /** Waiting cannot help. */
+  readonly isFinal: boolean;
+}
+
+type Probe = () => Promise<Problem | undefined>;
+
+/** Throws unless the guest passes its service check or, without one, still runs what it ran before, for a whole watch. */
 export async function assertWorking(
   work: GuestWork,
   before: RunningServices | undefined,
   timeoutSeconds: number | undefined,
 ): Promise<void> {
   const { services, vmid, task } = work;
-  if (await requireHealthyService(services, vmid, task, { timeoutSeconds })) {
-    await sleep(settleMs, undefined, { signal: task.signal });
-    await requireHealthyService(services, vmid, { ...task, log: () => {} }, { timeoutSeconds });
-    return task.log(msg`[check.passed] the service check has passed`);
-  }
-  if (!before) return;
   const timeoutMs = timeoutSeconds === undefined ? servicesTimeout.ms() : timeoutSeconds * 1000;
-  const reason = await waitForServices(work, before, timeoutMs);
-  if (reason) throw new RyokanError('failed', reason);
-  task.log(msg`[patch.servicesBack] the services and ports from before the update are up`);
+  if (await requireHealthyService(services, vmid, task, { timeoutSeconds })) {
+    await watch(work, timeoutMs, () => serviceCheckProbe(work));
+    task.log(msg`[check.passed] the service check has passed`);
+  } else if (before) {
+    await watch(work, timeoutMs, () => observationProbe(work, before));
+    task.log(msg`[patch.servicesBack] the services and ports from before the update are up`);
+  }
 }
 
-/** Returns the reason if they do not return in time. */
-async function waitForServices(
-  work: GuestWork,
-  before: RunningServices,
-  timeoutMs: number,
-): Promise<AnyText | undefined> {
-  const { services, vmid, task } = work;
-  task.progress(0, msg`[patch.waitsForServices] waiting for the guest's services`);
-  const judge = async () => {
-    const first = await observe(work);
-    const early = findRegression(before, first);
-    if (early) return early;
-    await sleep(settleMs, undefined, { signal: task.signal });
-    const second = await observe(work);
-    const restarted = restartedUnits(before, first, second);
-    const reason = msg`[patch.unitsRestart] these services keep restarting: ${listOf(restarted)}`;
-    return findRegression(before, second) ?? (restarted.length > 0 ? { reason, isFinal: false } : undefined);
+function serviceCheckProbe({ services, vmid, task }: GuestWork): Probe {
+  return async () => {
+    const verdict = await waitForService(services, vmid, task, { timeoutSeconds: 0 });
+    if (!verdict || verdict.state === 'healthy') return undefined;
+    return { reason: verdictText(verdict), isFinal: !loadGuest(services, vmid).isRunning() };
   };
-  let reason: AnyText | undefined;
+}
+
+/** The probe compares the processes with those of its first call. */
+function observationProbe(work: GuestWork, before: RunningServices): Probe {
+  let first: Observation | undefined;
+  return async () => {
+    const current = await observe(work);
+    first ??= current;
+    const restarted = restartedUnits(before, first, current);
+    const reason = msg`[patch.unitsRestart] these services keep restarting: ${listOf(restarted)}`;
+    return findRegression(before, current) ?? (restarted.length > 0 ? { reason, isFinal: false } : undefined);
+  };
+}
+
+/** Throws unless a watch without any problem begins within `timeoutMs`. Each watch gets a new probe. */
+async function watch(work: GuestWork, timeoutMs: number, createProbe: () => Probe): Promise<void> {
+  const { services, vmid, task } = work;
+  const { signal } = task;
+  const waiting = msg`[patch.waitsForServices] waiting for the guest's services`;
+  let problem: Problem | undefined;
+  let hasRelapsed = false;
   const isDecided = async () => {
-    const problem = await judge().catch((error: unknown) => {
-      task.signal.throwIfAborted();
-      return { reason: textOf(error), isFinal: !loadGuest(services, vmid).isRunning() };
+    const probe = createProbe();
+    let hasWorked = false;
+    const findProblem = async () => {
+      const found = await probe().catch((error: unknown) => {
+        signal.throwIfAborted();
+        return { reason: textOf(error), isFinal: !loadGuest(services, vmid).isRunning() };
+      });
+      if (found) hasRelapsed ||= hasWorked;
+      else hasWorked = true;
+      task.progress(0, found || hasRelapsed ? waiting : watchingNote);
+      return found;
+    };
+    problem = await waitUntil(findProblem, {
+      intervalMs: 2000,
+      timeoutMs: defaultWatchSeconds * 1000,
+      signal,
     });
-    reason = problem?.reason;
     return problem?.isFinal ?? true;
   };
-  await waitUntil(isDecided, { intervalMs: 1000, timeoutMs, signal: task.signal });
-  return reason;
+  task.progress(0, waiting);
+  await waitUntil(isDecided, { intervalMs: 1000, timeoutMs, signal });
+  if (problem) throw new RyokanError('failed', problem.reason);
 }

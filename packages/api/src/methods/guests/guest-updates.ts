@@ -54,6 +54,8 @@ const GuestUpdates = Type.Object({
   updates: Count('Number of pending package updates.'),
   security: Count('Number of security updates among them.'),
   held: Count('Number of further updates that apt keeps back.'),
+  'held-security': Count('Number of security updates among those that apt keeps back.'),
+  'held-packages': Optional(Type.Array(Type.String(), { description: 'Up to 50 names of those.' })),
   reboot: Optional(Bit('The guest needs a reboot. Absent if unknown.')),
   packages: Optional(
     Type.Array(Type.String(), { description: 'Up to 50 names, the security updates first.' }),

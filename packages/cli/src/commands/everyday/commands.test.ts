@@ -366,3 +366,27 @@ test('qm refuses a name and suggests the VMID', async () => {
     err: expect.stringContaining('Use 100 for VM 100 (web) on pve1'),
   });
 });
+
+test.each(['-1', 'many'])('ryokan top refuses the limit %s', async (limit) => {
+  const { code, err } = await run(`ryokan top --limit ${limit}`, { '/cluster/guest-usage': [] });
+  expect([code, err]).toEqual([2, expect.stringContaining('--limit must be a number')]);
+});
+
+test('ryokan updates --log names each of several guests', async () => {
+  const { out } = await run('ryokan updates web db --log', {
+    '/nodes/pve1/guest-updates/100/log': { text: 'first' },
+    '/nodes/pve2/guest-updates/101/log': { text: 'second' },
+  });
+  expect(out).toMatch(/^==> .*web.*\nfirst\n==> .*101.*\nsecond\n$/);
+});
+
+test('ryokan updates shows and names the security updates that apt keeps back', async () => {
+  const held = { held: 2, 'held-security': 2, 'held-packages': ['curl', 'sudo'] };
+  const { out, err } = await run('ryokan updates web', {
+    '/cluster/guest-updates': [
+      { vmid: 100, kind: 'system', state: 'pending', updates: 0, security: 0, ...held },
+    ],
+  });
+  expect(out).toMatch(/0 \(\+2 held\) +0 \(\+2 held\)/);
+  expect(err).toContain('held: curl sudo');
+});

@@ -1,7 +1,8 @@
 /** `ryokan top`. */
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { GuestUsage } from '@ryokan/api/methods/guests/guest-usage.ts';
-import { type LocalCommand, singleParam } from '../../local-command.ts';
+import { UsageError } from '../../errors.ts';
+import type { LocalCommand } from '../../local-command.ts';
 import { printRows } from '../template-commands.ts';
 import { note } from './guest-command.ts';
 
@@ -49,13 +50,14 @@ export const topCommand: LocalCommand = {
   plain: true,
   async run(session, parsed) {
     const { api, system, output } = session;
-    const { limit: _limit, ...params } = parsed.params;
+    const { limit: given, ...params } = parsed.params;
+    if (given !== undefined && !/^\d+$/.test(String(given)))
+      throw new UsageError(`--limit must be a number of rows, not '${given}'`, topCommand.spec.words);
     const isBySizing = params.sizing !== undefined;
     const { data } = await api.call('GET', '/cluster/guest-usage', params);
     const rows = (data as GuestUsage[]).filter(({ status }) => isBySizing || status !== 'stopped');
     const isScreen = system.stdoutIsTerminal && output.format === 'text';
-    const limit =
-      Math.max(0, Number(singleParam(parsed, 'limit') ?? (isScreen ? screenRows : 0))) || rows.length;
+    const limit = Number(given ?? (isScreen ? screenRows : 0)) || rows.length;
     const code = await printRows(session, rows.slice(0, limit), titles, (row) =>
       cellsOf(row as GuestUsage, isBySizing),
     );

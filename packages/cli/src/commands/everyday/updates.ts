@@ -44,12 +44,15 @@ function ageOf(time: number | undefined): string {
 function cellsOf(row: GuestUpdates): string[] {
   const ofPackages = (value: string | number | undefined) =>
     row.kind === 'application' ? '-' : String(value ?? 'unknown');
+  const heldSecurity = row['held-security'];
   return [
     String(row.vmid),
     row.name ?? '',
     row.state,
     ofPackages(row.held ? `${row.updates} (+${row.held} held)` : row.updates),
-    ofPackages(row.security),
+    ofPackages(
+      row.held && heldSecurity !== 0 ? `${row.security} (+${heldSecurity ?? '?'} held)` : row.security,
+    ),
     ofPackages(row.reboot === undefined ? undefined : row.reboot ? 'needed' : 'no'),
     row.kind === 'system' ? '-' : String(row.images?.length ?? 'unknown'),
     ageOf(row.checked),
@@ -60,8 +63,9 @@ function cellsOf(row: GuestUpdates): string[] {
 function explain(session: Session, rows: readonly GuestUpdates[], isDetailed: boolean): void {
   for (const row of rows) {
     const names = isDetailed ? [...(row.packages ?? []), ...(row.images ?? [])].join(' ') : '';
+    const held = isDetailed && row['held-packages'] ? `held: ${row['held-packages'].join(' ')}` : '';
     const wayBack = row.snapshot && `To go back: ryokan rollback ${row.vmid} ${row.snapshot}`;
-    for (const line of [names, row.checked === undefined ? '' : row.reason, row.failure, wayBack])
+    for (const line of [names, held, row.checked === undefined ? '' : row.reason, row.failure, wayBack])
       if (line) note(session, `${guestLabel(row)}: ${printable(line)}`);
   }
   if (rows.some(({ checked, permitted }) => checked === undefined && permitted))
@@ -96,7 +100,8 @@ const updates: LocalCommand = {
       throw new UsageError(`--${log ? 'log' : 'accept'} needs the name of a guest`, listSpec.words);
     if (log)
       return forEachGuest(session, guests, async (guest) => {
-        session.system.out(`${(await readLog(session, guest)).join('\n')}\n`);
+        const heading = guests.length > 1 ? [`==> ${guestLabel(guest)} <==`] : [];
+        session.system.out(`${[...heading, ...(await readLog(session, guest))].join('\n')}\n`);
         return exitCode.ok;
       });
     if (accept) for (const guest of guests) await session.api.call('POST', `${pathOf(guest)}/accept`, {});

@@ -24,6 +24,20 @@ describe('parseReport', () => {
     });
   });
 
+  test('names the held packages, and counts the security updates among them', () => {
+    const upgradable = `@upgradable
+Listing...
+curl/stable 2 amd64 [upgradable from: 1]
+libssl3/stable-security 3.5.1-1 amd64 [upgradable from: 3.5.0-1]
+sudo/stable,stable-security 2 amd64 [upgradable from: 1]
+`;
+    expect(parseReport(`${apt}${upgradable}@end`)).toMatchObject({
+      held: 2,
+      heldSecurity: 1,
+      heldNames: ['sudo', 'curl'],
+    });
+  });
+
   test("reads dnf's wrapped lines, and leaves out obsoleted packages", () => {
     const all =
       '\nopenssl.x86_64  1:3.2.2-6.el9  baseos\npython3.12-long.noarch\n    1.0-1.el9  appstream\nObsoleting Packages\nold.noarch  1-1  baseos\n';

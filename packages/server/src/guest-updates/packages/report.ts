@@ -8,6 +8,9 @@ export interface PendingPackages {
   readonly security?: number;
   /** Updates that apt keeps back, because they are on hold or would remove a package. `count` omits them. */
   readonly held: number;
+  /** The security updates among `held`, and at most `maxNames` names. Absent if apt has named none. */
+  readonly heldSecurity?: number;
+  readonly heldNames?: string[];
   readonly needsReboot: boolean;
   /** An upgrade has left packages unconfigured. */
   readonly isHalfInstalled?: true;
@@ -61,12 +64,23 @@ function sectionsOf(report: string): Sections {
   const sections = new Map<string, string[]>();
   let current: string[] = [];
   for (const line of report.split('\n')) {
-    if (/^@(?:apt|dnf|apk|security|reboot|end)$/.test(line)) {
+    if (/^@(?:apt|upgradable|dnf|apk|security|reboot|end)$/.test(line)) {
       current = [];
       sections.set(line.slice(1), current);
     } else current.push(line.slice(0, maxLineLength));
   }
   return sections;
+}
+
+const validNames = (names: ReadonlySet<string>): string[] =>
+  [...names].filter((name) => /^\w[\w.+:-]{0,79}$/.test(name)).slice(0, maxNames);
+
+/** `upgradable` is the output of `apt list`, which also has the packages that the upgrade installs. */
+function heldPackages(upgradable: readonly string[], planned: ReadonlySet<string>) {
+  const installs = new Set([...planned].map((name) => name.split(':')[0]));
+  const heldOf = (pattern: RegExp) => new Set(namesIn(upgradable, pattern)).difference(installs);
+  const [all, security] = [heldOf(/^([^\s/]+)\//), heldOf(/^([^\s/]+)\/\S*security/i)];
+  return all.size > 0 && { heldSecurity: security.size, heldNames: validNames(security.union(all)) };
 }
 
 /** Throws unless the report is complete, so that a damaged one never reads as "no updates". */
@@ -84,8 +98,9 @@ export function parseReport(report: string): PendingPackages {
     count: all.size,
     ...(listed.security || all.size === 0 ? { security: security.size } : {}),
     held: listed.held ?? 0,
+    ...heldPackages(sections.get('upgradable') ?? [], all),
     needsReboot: sections.has('reboot'),
     ...(listed.isHalfInstalled && { isHalfInstalled: true }),
-    names: [...security.union(all)].filter((name) => /^\w[\w.+:-]{0,79}$/.test(name)).slice(0, maxNames),
+    names: validNames(security.union(all)),
   };
 }

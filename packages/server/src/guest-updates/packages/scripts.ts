@@ -38,7 +38,10 @@ apt_refresh() {
   apt_waiting -o APT::Update::Error-Mode=any update || return
   [ -n "$(apt-get indextargets)" ] || return ${noSourcesCode}
 }
-apt_list() { apt-get -s --with-new-pkgs upgrade; }
+apt_list() {
+  apt-get -s --with-new-pkgs upgrade >"$d/plan" && cat "$d/plan" || return
+  grep -q ' 0 not upgraded' "$d/plan" || { echo @upgradable; apt list --upgradable 2>/dev/null || :; }
+}
 apt_download() { apt_interrupted || apt_waiting --download-only --with-new-pkgs upgrade; }
 apt_upgrade() {
   ! apt_interrupted || dpkg --force-confdef --force-confold --configure -a
@@ -154,5 +157,10 @@ else echo lost; fi`;
 
 /** Takes the name of the folder. Keeps a log that did not fit on the disk. */
 export const cleanUpScript = `[ -s "${stepsFolder}/$1/log" ] || rm -rf "${stepsFolder}/$1"`;
+
+/** Prints the free space in /usr and /var, and apt's estimate of what an upgrade takes. */
+export const spaceScript = `${environment}
+df -Pk /usr; df -Pk /var
+apt-get -y --print-uris --with-new-pkgs upgrade 2>/dev/null | grep -e '^Need to get' -e '^After this'; exit 0`;
 
 export const readLogScript = `cat ${guestLogFile} ${stepsFolder}/*/log 2>/dev/null | tail -c 65536`;

@@ -17,6 +17,7 @@ export const updates = {
   'guestUpdates.packages': 'Packages: {{number}}',
   'guestUpdates.security': 'Security: {{number}}',
   'guestUpdates.securityUnknown': 'Security: unknown',
+  'guestUpdates.heldSecurity': 'Security updates kept back: {{number}}',
   'guestUpdates.held': 'Kept back by apt: {{number}}',
   'guestUpdates.images': 'Newer images: {{number}}',
   'guestUpdates.needsReboot': 'Needs a reboot',

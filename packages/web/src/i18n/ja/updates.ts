@@ -17,6 +17,7 @@ export const updates = {
   'guestUpdates.packages': 'パッケージ: {{number}}',
   'guestUpdates.security': 'セキュリティ: {{number}}',
   'guestUpdates.securityUnknown': 'セキュリティ: 不明',
+  'guestUpdates.heldSecurity': '保留中のセキュリティアップデート: {{number}}',
   'guestUpdates.held': 'apt が保留中: {{number}}',
   'guestUpdates.images': '新しいイメージ: {{number}}',
   'guestUpdates.needsReboot': '再起動が必要',

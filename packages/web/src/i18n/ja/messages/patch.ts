@@ -1,5 +1,14 @@
 /** Japanese messages about the updates of guests. */
 export const patch = {
+  'patch.allSkipped': '選択したゲストがすべてスキップされました。タスクのログを確認してください。',
+  'patch.disksReplaced':
+    '前回の確認のあとで、ゲストがロールバックまたはリストアされました。もう一度確認してください。',
+  'patch.guestFull':
+    'アップデートにはゲストの {1} に {0} の空きが必要ですが、{2} しかないため、開始しませんでした。ゲストのファイルを削除するか、ディスクを拡張してください。',
+  'patch.unresolved': '{0} の前回のアップデートが失敗したままです。',
+  'patch.unresolvedRemedy':
+    '「ryokan updates {0}」で元に戻す方法を確認できます。ゲストを修復してもう一度アップデートするか、「ryokan updates {1} --accept」で現状のまま使うこともできます。',
+  'patch.watching': 'サービスが動き続けることを確認しています',
   'patch.badReport': 'ゲストから有効なアップデートの一覧が返されませんでした。',
   'patch.checkFailed': '確認できなかったゲストが {0} 台あります。',
   'patch.checkedGuests': 'ゲスト {1} 台のうち {0} 台を確認しました',

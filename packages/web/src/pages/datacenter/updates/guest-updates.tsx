@@ -160,13 +160,16 @@ function Details({ row, onRollBack }: { row: Row; onRollBack: () => void }) {
         ? t('guestUpdates.securityUnknown')
         : t('guestUpdates.security', { number: security })),
     Boolean(held) && t('guestUpdates.held', { number: held ?? 0 }),
+    Boolean(row['held-security']) && t('guestUpdates.heldSecurity', { number: row['held-security'] ?? 0 }),
     images !== undefined && t('guestUpdates.images', { number: images.length }),
     row.reboot === 1 && t('guestUpdates.needsReboot'),
   ].filter(Boolean);
   const [failure, reason] = [textIn(row, 'failure'), textIn(row, 'reason')];
   return (
     <>
-      <div title={[...packages, ...(images ?? [])].join(', ')}>{counts.join(' · ')}</div>
+      <div title={[...packages, ...(row['held-packages'] ?? []), ...(images ?? [])].join(', ')}>
+        {counts.join(' · ')}
+      </div>
       {reason && row.state !== 'updating' ? (
         <div className="ry-subtle">{localized(capitalized(reason))}</div>
       ) : null}

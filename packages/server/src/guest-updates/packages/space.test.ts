@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { assertEnoughSpace } from './space.ts';
+
+const row = (freeKib: number, point = '/') => `/dev/sda1   996780 900000 ${freeKib}   91% ${point}\n`;
+const apt =
+  'Need to get 90.5 MB/120 MB of archives.\nAfter this operation, 1,200 kB of additional disk space will be used.\n';
+
+test.each([
+  [row(40) + row(40), /needs 32.* MiB in the guest's \/usr, where only 40.* KiB are free/],
+  [row(100_000) + row(100_000) + apt, /needs 119.* MiB/],
+  [row(100_000) + row(100_000, '/var') + apt, /guest's \/var/],
+])('refuses an upgrade that does not fit, and names the space (%#)', (output, message) => {
+  expect(() => assertEnoughSpace(output)).toThrow(message);
+});
+
+test.each(['', row(50_000) + row(200_000, '/var') + apt])('allows the upgrade %#', (output) => {
+  expect(() => assertEnoughSpace(output)).not.toThrow();
+});
