@@ -7,6 +7,7 @@ import { promises as fs } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { addChunk, type StoredBackup } from './datastore.ts';
 import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
@@ -157,14 +158,34 @@ test('reads a namespace with the chunks of its datastore, and reports no damage 
   await expect(verify(await namespace.open(name))).rejects.toThrow(/is a namespace/);
 });
 
+test.each(['readdir', 'rename', 'unlink'] as const)('overlaps the %s calls of a collection', async (call) => {
+  const { store } = await backUp(100, 'kept');
+  for (let chunk = 0; chunk < 40; chunk++) await store.insert(digestOf(`${chunk}`), Buffer.from(`${chunk}`));
+  const calls = fs as Record<typeof call, (...args: never[]) => Promise<unknown>>;
+  const original = calls[call];
+  let [running, most] = [0, 0];
+  const spy = vi.spyOn(calls, call).mockImplementation(async (...args) => {
+    most = Math.max(most, ++running);
+    await setTimeout(20);
+    return original(...args).finally(() => running--);
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(await collectGarbage(root, undefined, true)).toMatchObject({ chunks: 40 });
+  expect(most).toBeGreaterThan(1);
+});
+
 /** Runs `before` ahead of each call that changes or lists files, except for the calls that `before` makes itself. */
 function intercept(before: (call: string) => Promise<void>): () => void {
   let isInside = false;
   const calls = fs as Record<
-    'mkdir' | 'writeFile' | 'rename' | 'rm' | 'rmdir' | 'readdir',
+    'mkdir' | 'writeFile' | 'rename' | 'rm' | 'unlink' | 'rmdir' | 'readdir',
     (...args: never[]) => Promise<unknown>
   >;
-  const spies = (['mkdir', 'writeFile', 'rename', 'rm', 'rmdir', 'readdir'] as const).map((call) => {
+  const spies = (['mkdir', 'writeFile', 'rename', 'rm', 'unlink', 'rmdir', 'readdir'] as const).map((call) => {
     const original = calls[call];
     return vi.spyOn(calls, call).mockImplementation(async (...args) => {
       if (!isInside && String(args[0]).startsWith(root)) {

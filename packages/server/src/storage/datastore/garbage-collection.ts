@@ -15,10 +15,11 @@ import { randomUUID } from 'node:crypto';
 import { readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoreNoSpace, isNoSpace, makeFolders, writeFileAtomic } from '../../host/files.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import type { GarbageCollectionResult } from './datastore.ts';
-import { digestPattern, digestsInUse, findGarbage, namesIn } from './space/references.ts';
+import { concurrentFileCalls, digestPattern, digestsInUse, findGarbage, namesIn } from './space/references.ts';
 import { type CollectionRun, deleteChunkFile, removeUnusedGroups, sweepInPlace } from './space/sweep.ts';
 import { discardAbandonedBackups, listUnfinishedBackups } from './space/unfinished.ts';
 
@@ -108,11 +109,13 @@ async function collectThroughTrash(run: CollectionRun): Promise<boolean> {
     await makeFolders(folder, 0o750);
     // From here on, the directory tells the next run that work remains.
     await rm(join(store.root, gcMarkerFile), { force: true });
-    for await (const { group, digests, temporaryFiles, isUnused } of findGarbage(store, run.signal)) {
-      for (const digest of digests)
+    for await (const { digests, temporaryFiles, unusedGroups } of findGarbage(store, run.signal)) {
+      await mapConcurrent(digests.length, concurrentFileCalls, async (index) => {
+        const digest = digests[index] as string;
         await rename(store.path(digest), join(folder, digest)).catch(ignoreMissing);
+      });
       files.push(...temporaryFiles);
-      if (isUnused) run.unusedGroups.add(group);
+      for (const group of unusedGroups) run.unusedGroups.add(group);
     }
     await writeWaiting(store, folder, files);
   } catch (error) {
@@ -190,10 +193,11 @@ async function deleteUnreferenced(
   const digests = names.filter((name) => digestPattern.test(name));
   if (digests.length === 0) return;
   const referenced = await digestsInUse(run.store.root, run.signal);
-  for (const digest of digests) {
+  await mapConcurrent(digests.length, concurrentFileCalls, async (index) => {
+    const digest = digests[index] as string;
     run.signal?.throwIfAborted();
-    if (referenced.has(digest)) continue;
+    if (referenced.has(digest)) return;
     await deleteChunkFile(run, join(folder, digest));
     run.unusedGroups.add(digest.slice(0, 4));
-  }
+  });
 }

@@ -7,13 +7,14 @@
  * not find the chunk and stores it again.
  */
 import { randomBytes } from 'node:crypto';
-import { readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ignoreNoSpace, isNoSpace } from '../../../host/files.ts';
+import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { type ChunkStore, hiddenInfix } from '../chunk-store.ts';
 import { ignoreMissing } from '../damage.ts';
 import { groupEntries } from '../snapshots.ts';
-import { findGarbage, namesIn } from './references.ts';
+import { concurrentFileCalls, findGarbage, namesIn } from './references.ts';
 import { listUnfinishedBackups } from './unfinished.ts';
 
 /** Each batch costs one listing of all backups. */
@@ -42,8 +43,9 @@ export async function sweepInPlace(run: CollectionRun): Promise<void> {
   for await (const garbage of findGarbage(store, run.signal)) {
     digests.push(...garbage.digests);
     leftovers.push(...garbage.temporaryFiles, ...garbage.hiddenFiles);
-    if (garbage.isUnused) run.unusedGroups.add(garbage.group);
-    if (digests.length >= batchSize && !(await deleteBatch(run, digests.splice(0), isUnchanged))) return;
+    for (const group of garbage.unusedGroups) run.unusedGroups.add(group);
+    while (digests.length >= batchSize)
+      if (!(await deleteBatch(run, digests.splice(0, batchSize), isUnchanged))) return;
   }
   if (!(await deleteBatch(run, digests, isUnchanged))) return;
   for (const file of leftovers) await rm(join(store.chunks, file), { force: true });
@@ -120,7 +122,7 @@ async function deleteWithoutRename(
 export async function deleteChunkFile({ freed }: CollectionRun, path: string): Promise<void> {
   const file = await stat(path).catch(ignoreMissing);
   if (!file) return;
-  await rm(path, { force: true });
+  await unlink(path).catch(ignoreMissing);
   freed.chunks++;
   freed.bytes += file.size;
 }
@@ -128,12 +130,12 @@ export async function deleteChunkFile({ freed }: CollectionRun, path: string): P
 /** Removes empty directories of `.chunks/`, which would otherwise keep up to 65,536 inodes and blocks. */
 export async function removeUnusedGroups({ store, signal, unusedGroups }: CollectionRun): Promise<void> {
   if (unusedGroups.size === 0 || (await listUnfinishedBackups(store.root)).length > 0) return;
-  for (const group of unusedGroups) {
+  const groups = [...unusedGroups];
+  await mapConcurrent(groups.length, concurrentFileCalls, async (index) => {
     signal?.throwIfAborted();
-    const folder = join(store.chunks, group);
-    if ((await namesIn(folder)).length > 0) continue;
+    const folder = join(store.chunks, groups[index] as string);
+    if ((await namesIn(folder)).length > 0) return;
     // Another collection may be about to move a chunk back into the directory.
-    if ((await store.collections()).length > 0) return;
-    await rmdir(folder).catch(() => {});
-  }
+    if ((await store.collections()).length === 0) await rmdir(folder).catch(() => {});
+  });
 }
