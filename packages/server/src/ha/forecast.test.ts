@@ -67,6 +67,38 @@ it('plans migrations across all guests until the load is balanced', () => {
   expect(moves).toMatchObject([{ from: 'n1', to: 'n3' }]);
 });
 
+it.each(['bruteforce', 'topsis'] as const)(
+  'plans for 3,000 guests with %s without a preflight for each',
+  (method) => {
+    let preflights = 0;
+    const state = clusterState({ resources }, (sid) => {
+      preflights++;
+      return sid === 'vm:1' ? 'no storage' : undefined;
+    });
+    const names = Array.from({ length: 15 }, (_, index) => `n${index}`);
+    // The two large guests are on the same node.
+    const guestOf = (index: number) => ({
+      node: `n${index < 2 ? 0 : index % 15}`,
+      running: true,
+      size: { cpu: 0, memory: (index < 2 ? 100 + index : 1) * GiB },
+    });
+    const { moves } = balancePlan({
+      ...state,
+      configuration: {
+        ...state.configuration,
+        scheduling: { ...state.configuration.scheduling, method, threshold: 0.1 },
+      },
+      nodes: names.map((name) => ({ name, online: true })),
+      load: {
+        nodes: new Map(names.map((name) => [name, { size: { cpu: 8, memory: 512 * GiB } }])),
+        guests: new Map(Array.from({ length: 3000 }, (_, index) => [`vm:${index}`, guestOf(index)])),
+      },
+    });
+    expect(moves).toMatchObject([{ sid: 'vm:0', from: 'n0' }]);
+    expect(preflights).toBeLessThan(100);
+  },
+);
+
 it('prefers the newest replica, as a real failover does', async () => {
   const replicaAge = (_sid: string, node: string) => (node === 'n2' ? 10 : 600);
   const { guests } = await forecast({ ...clusterState({ resources }), replicaAge }, 'n1');

@@ -48,16 +48,9 @@ export function balancePlan(present: HaClusterState): {
   while (moves.length < maxMoves && imbalanceOf(usage, nodes) > scheduling.threshold) {
     const candidates = [...seats].flatMap(([sid, { node }]) => {
       const group = placement.groupOf(sid).filter((member) => seats.has(member));
-      if (group[0] !== sid || alreadyMoved.has(sid)) return [];
-      const targets = nodes.filter(
-        (other) =>
-          other !== node &&
-          placement.refusal(sid, other) === undefined &&
-          placement.isAsGood(sid, other, node),
-      );
-      return targets.length === 0 ? [] : [{ sids: group, from: node, targets }];
+      return group[0] !== sid || alreadyMoved.has(sid) ? [] : { sids: group, from: node };
     });
-    const move = bestMove(candidates, usage, nodes, scheduling);
+    const move = bestMove(candidates, { usage, placement }, nodes, scheduling);
     if (!move) break;
     alreadyMoved.add(move.sid);
     for (const sid of placement.groupOf(move.sid)) {

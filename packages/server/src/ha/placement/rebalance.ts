@@ -5,6 +5,8 @@
  */
 import type { Scheduling } from '../configuration.ts';
 import type { RoundView } from '../manager/round-view.ts';
+import type { Amount } from './load.ts';
+import type { Placement } from './placement.ts';
 import type { Usage } from './usage.ts';
 
 export interface Move {
@@ -15,6 +17,9 @@ export interface Move {
   readonly before: number;
   readonly after: number;
 }
+
+/** Smaller differences are rounding errors. */
+const tolerance = 1e-9;
 
 export class Rebalancer {
   constructor(private readonly view: RoundView) {}
@@ -33,7 +38,7 @@ export class Rebalancer {
     memory.imbalancedSince ??= env.now();
     // The round that first sees the imbalance counts toward the hold duration.
     if (env.now() - memory.imbalancedSince < (scheduling.holdDuration - 1) * options.balanceRound) return;
-    const move = bestMove(this.candidates(), this.view.usage, this.nodes(), scheduling);
+    const move = bestMove(this.candidates(), this.view, this.nodes(), scheduling);
     if (!move) return;
     memory.imbalancedSince = undefined;
     const percent = (value: number) => `${Math.round(value * 100)} %`;
@@ -56,7 +61,7 @@ export class Rebalancer {
     return this.view.nodes.available;
   }
 
-  /** Returns each movable group of services with its possible target nodes. */
+  /** Returns each movable group of services. */
   private candidates(): Candidate[] {
     const { services, configuration, placement, nodes } = this.view;
     return services.entries().flatMap(([sid, status]) => {
@@ -66,13 +71,7 @@ export class Rebalancer {
         (member) => services.get(member)?.running === 1 && configuration.services.get(member)?.autoRebalance,
       );
       if (!isMovable || !nodes.available.includes(status.node)) return [];
-      const targets = nodes.available.filter(
-        (node) =>
-          node !== status.node &&
-          placement.refusal(sid, node) === undefined &&
-          placement.isAsGood(sid, node, status.node),
-      );
-      return targets.length === 0 ? [] : [{ sids: group, from: status.node, targets }];
+      return { sids: group, from: status.node };
     });
   }
 }
@@ -80,39 +79,61 @@ export class Rebalancer {
 export interface Candidate {
   readonly sids: readonly string[];
   readonly from: string;
-  readonly targets: readonly string[];
 }
+
+const meanOf = ({ cpu, memory }: Amount): number => (cpu + memory) / 2;
 
 /** Returns the imbalance, defined as the standard deviation of the node utilization divided by its mean. */
 export function imbalanceOf(usage: Usage, nodes: readonly string[]): number {
-  const fills = nodes.map((node) => {
-    const { cpu, memory } = usage.fill(node);
-    return (cpu + memory) / 2;
-  });
+  const fills = nodes.map((node) => meanOf(usage.fill(node)));
   const average = fills.reduce((sum, fill) => sum + fill, 0) / Math.max(fills.length, 1);
   if (average <= 0) return 0;
   return Math.sqrt(fills.reduce((sum, fill) => sum + (fill - average) ** 2, 0) / fills.length) / average;
 }
 
+/** Returns a function with the imbalance after `weight` has moved, whose cost does not depend on the number of nodes. */
+function imbalanceAfterMove(usage: Usage, nodes: readonly string[]) {
+  const fills = new Map(nodes.map((node) => [node, meanOf(usage.fill(node))]));
+  const average = fills.values().reduce((sum, fill) => sum + fill, 0) / nodes.length;
+  const squares = fills.values().reduce((sum, fill) => sum + (fill - average) ** 2, 0);
+  const addedSquare = (node: string, change: number) =>
+    change * (2 * ((fills.get(node) ?? 0) - average) + change);
+  return (weight: Amount, from: string, to: string): number => {
+    const [lost, gained] = [meanOf(usage.shareOf(weight, from)), meanOf(usage.shareOf(weight, to))];
+    const drift = (gained - lost) / nodes.length;
+    const variance =
+      (squares + addedSquare(from, -lost) + addedSquare(to, gained)) / nodes.length - drift ** 2;
+    return average + drift > 0 ? Math.sqrt(Math.max(variance, 0)) / (average + drift) : 0;
+  };
+}
+
 /** Returns the best move, or undefined if no single move improves the balance enough. */
 export function bestMove(
   candidates: readonly Candidate[],
-  usage: Usage,
+  { usage, placement }: { readonly usage: Usage; readonly placement: Placement },
   nodes: readonly string[],
   { margin, method }: Pick<Scheduling, 'margin' | 'method'>,
 ): Move | undefined {
   const before = imbalanceOf(usage, nodes);
-  const moves = candidates.flatMap(({ sids, from, targets }) =>
-    targets.map((to) => {
-      for (const sid of sids) usage.shift(sid, from, to);
-      const after = imbalanceOf(usage, nodes);
-      for (const sid of sids) usage.shift(sid, to, from);
-      const weight = sids.reduce((sum, sid) => sum + usage.weightOf(sid).memory, 0);
-      return { sid: sids[0] ?? '', from, to, before, after, weight };
-    }),
-  );
-  const worthwhile = moves.filter(({ after }) => before - after >= margin * before && after < before);
-  const best = method === 'topsis' ? closestToIdeal(worthwhile) : leastImbalance(worthwhile);
+  const imbalanceAfter = imbalanceAfterMove(usage, nodes);
+  const worthwhile: WeighedMove[] = [];
+  for (const { sids, from } of candidates) {
+    const weight = sids
+      .map((sid) => usage.weightOf(sid))
+      .reduce((a, b) => ({ cpu: a.cpu + b.cpu, memory: a.memory + b.memory }));
+    for (const to of nodes) {
+      const after = to === from ? before : imbalanceAfter(weight, from, to);
+      if (before - after >= margin * before && after < before - tolerance)
+        worthwhile.push({ sid: sids[0] ?? '', from, to, before, after, weight: weight.memory });
+    }
+  }
+  // This runs the preflight, which is too slow for every guest and node.
+  const isAllowed = ({ sid, from, to }: Move) =>
+    placement.isAsGood(sid, to, from) && placement.refusal(sid, to) === undefined;
+  const best =
+    method === 'topsis'
+      ? closestToIdeal(worthwhile.filter(isAllowed))
+      : leastImbalance(worthwhile, isAllowed);
   if (!best) return undefined;
   const { weight: _weight, ...move } = best;
   return move;
@@ -123,9 +144,12 @@ interface WeighedMove extends Move {
   readonly weight: number;
 }
 
-function leastImbalance(moves: readonly WeighedMove[]): WeighedMove | undefined {
+function leastImbalance(
+  moves: readonly WeighedMove[],
+  isAllowed: (move: Move) => boolean,
+): WeighedMove | undefined {
   return moves.reduce<WeighedMove | undefined>(
-    (best, move) => (!best || move.after < best.after - 1e-9 ? move : best),
+    (best, move) => ((!best || move.after < best.after - tolerance) && isAllowed(move) ? move : best),
     undefined,
   );
 }
@@ -140,17 +164,19 @@ function closestToIdeal(moves: readonly WeighedMove[]): WeighedMove | undefined 
     { weight: 0.75, values: moves.map((move) => move.after) },
     { weight: 0.25, values: moves.map((move) => move.weight) },
   ].map(({ weight, values }) => {
-    const length = Math.hypot(...values) || 1;
-    return values.map((value) => (weight * value) / length);
+    const length = Math.sqrt(values.reduce((sum, value) => sum + value ** 2, 0)) || 1;
+    const scaled = values.map((value) => (weight * value) / length);
+    const best = scaled.reduce((a, b) => Math.min(a, b), Infinity);
+    return { scaled, best, worst: scaled.reduce((a, b) => Math.max(a, b), -Infinity) };
   });
-  const distance = (index: number, pick: (...values: number[]) => number) =>
-    Math.hypot(...criteria.map((values) => (values[index] ?? 0) - pick(...values)));
+  const distance = (index: number, end: 'best' | 'worst') =>
+    Math.hypot(...criteria.map((criterion) => (criterion.scaled[index] ?? 0) - criterion[end]));
   const scored = moves.map((move, index) => {
-    const [toBest, toWorst] = [distance(index, Math.min), distance(index, Math.max)];
+    const [toBest, toWorst] = [distance(index, 'best'), distance(index, 'worst')];
     return { move, score: toBest + toWorst === 0 ? 1 : toWorst / (toBest + toWorst) };
   });
   return scored.reduce<(typeof scored)[number] | undefined>(
-    (best, candidate) => (!best || candidate.score > best.score + 1e-9 ? candidate : best),
+    (best, candidate) => (!best || candidate.score > best.score + tolerance ? candidate : best),
     undefined,
   )?.move;
 }

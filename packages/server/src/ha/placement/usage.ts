@@ -55,10 +55,14 @@ export class Usage {
 
   /** Returns a node's CPU and memory utilization, where 1 means full. */
   fill(node: string): Amount {
+    return this.shareOf(this.amounts.get(node) ?? { cpu: 0, memory: 0 }, node);
+  }
+
+  /** Returns by how much an amount changes the `fill` of a node. */
+  shareOf({ cpu, memory }: Amount, node: string): Amount {
     const size = this.load.nodes.get(node)?.size;
-    const used = this.amounts.get(node);
-    if (!size || !used) return { cpu: 0, memory: 0 };
-    return { cpu: used.cpu / Math.max(size.cpu, 1), memory: used.memory / Math.max(size.memory, 1) };
+    if (!size || !this.amounts.has(node)) return { cpu: 0, memory: 0 };
+    return { cpu: cpu / Math.max(size.cpu, 1), memory: memory / Math.max(size.memory, 1) };
   }
 
   get nodes(): readonly string[] {
