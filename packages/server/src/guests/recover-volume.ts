@@ -27,15 +27,16 @@ export async function listKeptVolumes(
   services: GuestServices & OrphanServices,
   storage: string,
 ): Promise<KeptVolume[]> {
-  const volumes = [
-    ...(await services.storage.list(storage, { content: 'images', withTrash: true })),
-    ...(await services.storage.list(storage, { content: 'rootdir', withTrash: true })),
-  ];
+  const volumes = await services.storage.list(storage, {
+    content: 'images',
+    withContainers: true,
+    withTrash: true,
+  });
   if (volumes.length === 0) return [];
-  const isOrphan = createOrphanFilter(services, storage);
   const reason = msg`[storage.orphanReason] no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;
   // One index for all volumes, because a full trash has hundreds.
   const usersOf = indexVolumeUsers(services, storage);
+  const isOrphan = createOrphanFilter(services, storage, usersOf);
   const shared = isShared(services.storage.config(storage));
   const isUsed = (volid: string) => usersOf(volid).some(({ isSameVolume }) => shared || isSameVolume);
   return volumes.flatMap((volume) => {

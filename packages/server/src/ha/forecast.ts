@@ -6,6 +6,7 @@
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { deadlineOf, limits, silenceLimit } from '../cluster/fencing/keys.ts';
 import { offlineAfterMs } from '../cluster/fencing/peer-liveness.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 import { defaultReplicaWaitSeconds, vmidOf } from './configuration.ts';
 import { FailoverOutlook, type HaClusterState } from './failover-outlook.ts';
 import type { Load } from './placement/load.ts';
@@ -57,7 +58,8 @@ export async function forecast(present: HaClusterState, failing: string): Promis
   for (const { name, online } of present.nodes) if (online) simulation.power(name, true);
   for (const [sid, guest] of load.guests)
     if (guest.running && configuration.services.has(sid)) world.running.set(sid, new Set([guest.node]));
-  await simulation.runUntil(settleSeconds);
+  const slices = new TimeSlices();
+  await simulation.runUntil(settleSeconds, slices);
   const starts = new Map<string, { readonly target: string; readonly seconds: number }>();
   const failure = world.time;
   const delays = agents[failing]?.readiness?.recoveryDelays ?? {};
@@ -78,7 +80,7 @@ export async function forecast(present: HaClusterState, failing: string): Promis
       ),
     });
   simulation.power(failing, false);
-  await simulation.runUntil(settleSeconds + proof + reactionSeconds + queueSeconds);
+  await simulation.runUntil(settleSeconds + proof + reactionSeconds + queueSeconds, slices);
   const rest = present.nodes.filter(({ name, online }) => online && name !== failing).map(({ name }) => name);
   const quorate = present.isQuorum(rest);
   const outlook = new FailoverOutlook(present);

@@ -20,6 +20,23 @@ test('runs a slow check only when it is due or all checks are requested', async 
   expect(await runsAfter('due')).toBe(3);
 });
 
+test('lets other work run between checks that start together', async () => {
+  const order: string[] = [];
+  const run = () => {
+    order.push('check');
+    setImmediate(() => order.push('request'));
+    return [];
+  };
+  await new CheckRunner(
+    [
+      { id: 'a', run },
+      { id: 'b', run },
+    ],
+    log,
+  ).results('all', true, 60_000);
+  expect(order.slice(0, 3)).toEqual(['check', 'request', 'check']);
+});
+
 test('runs a slow check on request if its inputs have changed', async () => {
   let [inputs, runs] = ['a', 0];
   const run = () => {

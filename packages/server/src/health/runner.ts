@@ -32,6 +32,7 @@ interface CheckState {
 
 export class CheckRunner {
   private readonly states = new Map<HealthCheck, CheckState>();
+  private lastTurn: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly checks: readonly HealthCheck[],
@@ -114,7 +115,9 @@ export class CheckRunner {
   }
 
   private async run(check: HealthCheck, state: CheckState, mode: RunMode): Promise<void> {
-    await nextTurn();
+    // Checks that start together would otherwise all run before the next request is read.
+    this.lastTurn = this.lastTurn.then(() => nextTurn());
+    await this.lastTurn;
     try {
       if (mode === 'all' && check.refresh) await check.refresh();
       state.result = resultWith(check, await check.run({ isUrgent: mode === 'quick' }), 1, state.result);

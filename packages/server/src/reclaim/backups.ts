@@ -1,6 +1,7 @@
 /** Attributes the backups of a storage to their guests, and finds those that no retention covers. */
+
 import { textOf } from '@ryokan/api/errors.ts';
-import type { ReclaimableItem, ReclaimReport, UncheckedItem } from '@ryokan/api/methods/storage/reclaim.ts';
+import type { ReclaimReport, UncheckedItem } from '@ryokan/api/methods/storage/reclaim.ts';
 import type { RetentionCandidate } from '@ryokan/api/retention.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
@@ -17,6 +18,8 @@ import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity, isSameGuest } from '../guests/core/identity.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import type { VolumeCaller } from '../storage/core/volume-access.ts';
+import { mapConcurrent } from '../util/map-concurrent.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 import { upcomingPrunesOn } from './retentions.ts';
 
 export interface AttributedBackup extends RetentionCandidate {
@@ -125,6 +128,9 @@ export async function attributeConfirmed(
   }
 }
 
+/** The check of a guest mostly waits for the storage. */
+const maxConcurrentGuests = 8;
+
 /** `volumes` are the backups on the storage that the caller may remove. */
 export async function uncoveredBackups(
   services: GuestServices,
@@ -135,14 +141,19 @@ export async function uncoveredBackups(
   const { node } = services.settings;
   const { inUse, mayBeInUse } = backupsInUse(services.store);
   const namesInUse = new Set(inUse.map((volid) => parseVolumeId(volid).name));
-  const items: ReclaimableItem[] = [];
-  const unknown: ReclaimableItem[] = [];
-  const unchecked: UncheckedItem[] = [];
-  const skip = (name: string, reason: AnyText) => unchecked.push({ node, name, ...withTexts({ reason }) });
   const upcomingPrunes = upcomingPrunesOn(services, storage);
   const hasServer = services.storage.config(storage).type === 'pbs';
   const read = await readBackups(services, storage, volumes, caller.signal);
-  const check = async (vmid: number | undefined, group: readonly Volume[]) => {
+  const skipped = (name: string, reason: AnyText): UncheckedItem => ({
+    node,
+    name,
+    ...withTexts({ reason }),
+  });
+  const check = async (
+    vmid: number | undefined,
+    group: readonly Volume[],
+  ): Promise<Required<ReclaimReport>> => {
+    const { items, unknown, unchecked }: Required<ReclaimReport> = { items: [], unknown: [], unchecked: [] };
     const isPruned = vmid !== undefined && upcomingPrunes(vmid).length > 0;
     const mayAdopt =
       isPruned &&
@@ -154,7 +165,7 @@ export async function uncoveredBackups(
       : unconfirmed;
     for (const { volid } of group) {
       const problem = read.problems.get(volid);
-      if (problem !== undefined) skip(volid, problem);
+      if (problem !== undefined) unchecked.push(skipped(volid, problem));
     }
     for (const backup of backups) {
       const { volid, used, ctime, isLast, isAdoptable, isOwn, relation } = backup;
@@ -174,14 +185,25 @@ export async function uncoveredBackups(
         ...withTexts({ reason: isUnknown && relation !== 'other-site' ? unknownGuest : reason }),
       });
     }
+    return { items, unknown, unchecked };
   };
-  for (const [vmid, group] of Map.groupBy(volumes, (volume) => volume.vmid)) {
+  const groups = [...Map.groupBy(volumes, (volume) => volume.vmid)];
+  const reports: ReclaimReport[] = [];
+  const slices = new TimeSlices(caller.signal);
+  await mapConcurrent(groups.length, maxConcurrentGuests, async (index) => {
     caller.signal.throwIfAborted();
-    const name = String(vmid ?? storage);
-    if (group.some(mayBeInUse)) skip(name, damagedRecord);
-    else await check(vmid, group).catch((error: unknown) => skip(name, textOf(error)));
-  }
-  return { items, unknown, unchecked };
+    if (slices.isOver) await slices.next();
+    const [vmid, group = []] = groups[index] ?? [];
+    const skip = (reason: AnyText) => ({ items: [], unchecked: [skipped(String(vmid ?? storage), reason)] });
+    reports[index] = group.some(mayBeInUse)
+      ? skip(damagedRecord)
+      : await check(vmid, group).catch((error: unknown) => skip(textOf(error)));
+  });
+  return {
+    items: reports.flatMap(({ items }) => items),
+    unknown: reports.flatMap(({ unknown = [] }) => unknown),
+    unchecked: reports.flatMap(({ unchecked }) => unchecked),
+  };
 }
 
 const unknownGuest = msg`[reclaim.unknownGuest] This cluster has no record of its guest. It may be the backup of another host.`;

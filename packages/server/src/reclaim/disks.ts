@@ -4,6 +4,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import type { ReclaimableItem, ReclaimReport, SnapshotSize } from '@ryokan/api/methods/storage/reclaim.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import { mayReadVolume, type VolumeCaller } from '../storage/core/volume-access.ts';
@@ -25,10 +26,7 @@ export async function reclaimableDisks(
   caller: VolumeCaller,
   storage: string,
 ): Promise<ReclaimReport> {
-  const volumes = [
-    ...(await services.storage.list(storage, { content: 'images' })),
-    ...(await services.storage.list(storage, { content: 'rootdir' })),
-  ];
+  const volumes = await services.storage.list(storage, { content: 'images', withContainers: true });
   // A linked clone needs its base even if no config names the clone.
   const bases = new Set(volumes.flatMap(({ parent }) => parent ?? []));
   const removable = volumes.filter(
@@ -144,34 +142,43 @@ function unusedDisks(
   volumes: readonly Volume[],
 ): ReclaimableItem[] {
   if (volumes.length === 0) return [];
+  // Few guests have an unused disk, and finding the users of all volumes would parse every config.
+  const owners = new Set(
+    services.store
+      .list('nodes/')
+      .flatMap(({ path, text }) => (/^unused\d+:/m.test(text) && parseGuestPath(path)?.vmid) || []),
+  );
+  if (owners.size === 0) return [];
   const usersOf = indexVolumeUsers(services, storage);
-  return volumes.flatMap(({ volid, vmid, used, ctime }): ReclaimableItem[] => {
-    const users = usersOf(volid).filter(({ isSameVolume }) => isSameVolume);
-    const isUnused = users.every(
-      (user) =>
-        user.vmid === vmid &&
-        user.section === undefined &&
-        !user.isClone &&
-        !user.isUncertain &&
-        !isAttached(user),
-    );
-    // Another storage may list the same volume. Only the ID in the config can be removed through the guest.
-    const owner = users.find(({ key, text }) => text.includes(`${key}: ${storage}:`));
-    if (!owner || !isUnused) return [];
-    const reason = msg`[reclaim.unusedDisk] The guest keeps this disk as '${owner.key ?? ''}'. Backups do not include it.`;
-    return [
-      {
-        kind: 'unused-disk',
-        name: volid,
-        node: owner.node,
-        storage,
-        vmid: owner.vmid,
-        used,
-        ...(ctime ? { time: ctime } : {}),
-        ...withTexts({ reason }),
-      },
-    ];
-  });
+  return volumes
+    .filter(({ vmid = 0 }) => owners.has(vmid))
+    .flatMap(({ volid, vmid, used, ctime }): ReclaimableItem[] => {
+      const users = usersOf(volid).filter(({ isSameVolume }) => isSameVolume);
+      const isUnused = users.every(
+        (user) =>
+          user.vmid === vmid &&
+          user.section === undefined &&
+          !user.isClone &&
+          !user.isUncertain &&
+          !isAttached(user),
+      );
+      // Another storage may list the same volume. Only the ID in the config can be removed through the guest.
+      const owner = users.find(({ key, text }) => text.includes(`${key}: ${storage}:`));
+      if (!owner || !isUnused) return [];
+      const reason = msg`[reclaim.unusedDisk] The guest keeps this disk as '${owner.key ?? ''}'. Backups do not include it.`;
+      return [
+        {
+          kind: 'unused-disk',
+          name: volid,
+          node: owner.node,
+          storage,
+          vmid: owner.vmid,
+          used,
+          ...(ctime ? { time: ctime } : {}),
+          ...withTexts({ reason }),
+        },
+      ];
+    });
 }
 
 async function setAsideDisks(

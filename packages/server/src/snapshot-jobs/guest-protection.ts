@@ -1,12 +1,14 @@
 /** Reports the snapshots and storages of many guests. It reads only the configuration, so it covers offline nodes. */
+
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestProtection } from '@ryokan/api/methods/guests/guest-protection.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
 import { isShared } from '../storage/core/config/storage-config.ts';
 import { isEnabled, isUpcoming, jobs, nextRun } from '../tasks/jobs/jobs.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 import { type SnapshotGuest, selectedBy, snapshotJobSection } from './jobs.ts';
-import { limitsOf } from './limits.ts';
+import { snapshotLimitFinder } from './limits.ts';
 
 const bit = (value: boolean): 0 | 1 => (value ? 1 : 0);
 
@@ -37,17 +39,18 @@ function storagesOf({ type, file }: SnapshotGuest): string[] | undefined {
   }
 }
 
-export function protectionOf(
+export async function protectionOf(
   services: Pick<GuestServices, 'store' | 'storage'>,
   guests: readonly SnapshotGuest[],
   allSnapshots: boolean,
-): ResultOf<typeof guestProtection> {
+): Promise<ResultOf<typeof guestProtection>> {
   const { store, storage } = services;
   const selections = jobs(store, snapshotJobSection)
     .filter((job) => isEnabled(job) && isUpcoming(nextRun(job, Date.now())))
     .map(selectedBy);
   const shared = new Set(storage.configs().flatMap((config) => (isShared(config) ? config.storage : [])));
-  return guests.flatMap((guest) => {
+  const findLimits = snapshotLimitFinder(services);
+  const rows = await new TimeSlices().map(guests, (guest) => {
     const { vmid, file } = guest;
     const storages = storagesOf(guest);
     if (!storages || guest.isDamaged) return [];
@@ -56,9 +59,10 @@ export function protectionOf(
       protection: bit(file.properties.protection === '1'),
       snapshots: newestSnapshotsFirst(guest).slice(0, allSnapshots ? undefined : 1),
       scheduled: bit(selections.some((selects) => selects(guest))),
-      limits: limitsOf(services, guest),
+      limits: findLimits(guest),
       storages,
       'local-storages': storages.filter((name) => !shared.has(name)),
     };
   });
+  return rows.flat();
 }

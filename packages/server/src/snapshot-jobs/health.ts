@@ -5,12 +5,14 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { vmidWithName } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../host/health-check.ts';
 import type { StorageStatus } from '../storage/core/driver.ts';
 import { isEnabled, jobs, jobsCfg, runsFolder } from '../tasks/jobs/jobs.ts';
 import { isInFuture } from '../util/future-time.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 import { expiredSnapshots, markedGuests } from './expiry.ts';
 import { ownSnapshots, type SnapshotGuest, selectedBy, snapshotGuests, snapshotJobSection } from './jobs.ts';
 import { lackOfSpace } from './space.ts';
@@ -54,7 +56,12 @@ async function spaceFindings(
   };
   const selections = enabled.map(selectedBy);
   const findings: Finding[] = [];
-  for (const guest of snapshotGuests(store)) {
+  const localVmids = store
+    .list(`nodes/${settings.node}/`)
+    .flatMap(({ path }) => parseGuestPath(path)?.vmid ?? []);
+  const slices = new TimeSlices();
+  for (const guest of snapshotGuests(store, localVmids)) {
+    if (slices.isOver) await slices.next();
     const { vmid, node } = guest;
     if (node !== settings.node || !selections.some((selects) => selects(guest))) continue;
     const reason = await lackOfSpace(guest, statusOf).catch((error: unknown) => {

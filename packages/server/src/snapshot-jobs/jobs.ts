@@ -16,6 +16,7 @@ import { hasStandbyMark } from '../guests/core/config/standby-mark.ts';
 import { type GuestType, guestOwner, guestPath, usedVmids } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { jobs } from '../tasks/jobs/jobs.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 
 /** Section type of a snapshot job in `jobs.cfg`. */
 export const snapshotJobSection = 'snapshot';
@@ -33,20 +34,31 @@ export function snapshotGuests(
   store: ConfigStore,
   vmids: Iterable<number> = usedVmids(store),
 ): SnapshotGuest[] {
+  return [...vmids].sort((a, b) => a - b).flatMap(guestReader(store));
+}
+
+/** Like `snapshotGuests`, for a request about all guests that `isVisible` accepts. */
+export async function listSnapshotGuests(
+  store: ConfigStore,
+  isVisible: (vmid: number) => boolean,
+  signal: AbortSignal,
+): Promise<SnapshotGuest[]> {
+  const vmids = [...usedVmids(store)].filter(isVisible).sort((a, b) => a - b);
+  return (await new TimeSlices(signal).map(vmids, guestReader(store))).flat();
+}
+
+function guestReader(store: ConfigStore): (vmid: number) => SnapshotGuest[] {
   const users = readUserConfig(store);
   const guests = withPreloadedGuests(store);
-  return [...vmids]
-    .sort((a, b) => a - b)
-    .flatMap((vmid) => {
-      const owner = guestOwner(guests, vmid);
-      const doc = owner && guests.get(guestPath(owner.type, owner.node, vmid));
-      if (!doc) return [];
-      const { file, problems } = salvageConfigFile(doc.text);
-      const { template, lock, tags } = file.properties;
-      if (template === '1' || lock === 'create' || lock === 'clone' || hasStandbyMark(guests, vmid))
-        return [];
-      return { ...owner, vmid, file, isDamaged: problems.length > 0, tags, pool: poolOf(users, vmid) };
-    });
+  return (vmid) => {
+    const owner = guestOwner(guests, vmid);
+    const doc = owner && guests.get(guestPath(owner.type, owner.node, vmid));
+    if (!doc) return [];
+    const { file, problems } = salvageConfigFile(doc.text);
+    const { template, lock, tags } = file.properties;
+    if (template === '1' || lock === 'create' || lock === 'clone' || hasStandbyMark(guests, vmid)) return [];
+    return [{ ...owner, vmid, file, isDamaged: problems.length > 0, tags, pool: poolOf(users, vmid) }];
+  };
 }
 
 /** A job that is restricted to a node still follows the guests that have left the node with its snapshots. */

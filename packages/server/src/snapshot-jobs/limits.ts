@@ -11,6 +11,7 @@ import { listOf } from '../host/health-check.ts';
 import { replicationJobs } from '../replication/jobs.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
 import { isShared } from '../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../storage/core/driver.ts';
 import type { SnapshotGuest } from './jobs.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage'>;
@@ -33,8 +34,28 @@ const texts: Readonly<Record<Kind, (guests: string) => Text>> = {
 const folderTypes: readonly string[] = ['dir', 'nfs', 'cifs'];
 const plainBlockTypes: readonly string[] = ['lvm', 'iscsi', 'iscsidirect', 'nvmeof'];
 
-export function limitsOf({ store, storage }: Services, { type, vmid, file }: SnapshotGuest): Kind[] {
-  const configOf = (volid: string) => storage.config(parseVolumeId(volid).storage);
+/** Returns a function for the guests of one request. */
+export function snapshotLimitFinder({ store, storage }: Services): (guest: SnapshotGuest) => Kind[] {
+  const configs = new Map<string, StorageConfig>();
+  const site: Site = {
+    configOf: (volid) =>
+      configs.getOrInsertComputed(parseVolumeId(volid).storage, (id) => storage.config(id)),
+    hasOtherNodes: Object.keys(readMembers(store)?.nodes ?? {}).length > 1,
+    replicated: new Set(replicationJobs(store).map(({ vmid }) => vmid)),
+  };
+  return (guest) => limitsOf(site, guest);
+}
+
+interface Site {
+  configOf(volid: string): StorageConfig;
+  readonly hasOtherNodes: boolean;
+  readonly replicated: ReadonlySet<number>;
+}
+
+function limitsOf(
+  { configOf, hasOtherNodes, replicated }: Site,
+  { type, vmid, file }: SnapshotGuest,
+): Kind[] {
   const isLocal = ({ volid }: { readonly volid: string }) => !isShared(configOf(volid));
   try {
     const disks = snapshotDisks(guestDrivers[type], file.properties);
@@ -46,9 +67,9 @@ export function limitsOf({ store, storage }: Services, { type, vmid, file }: Sna
     if (disks.some(isPlain)) return ['unsupported'];
     const applies: Partial<Record<Kind, boolean>> = {
       rollback: disks.some(({ volid }) => configOf(volid).type === 'zfspool'),
-      'target-storage': disks.some(isLocal) && Object.keys(readMembers(store)?.nodes ?? {}).length > 1,
+      'target-storage': disks.some(isLocal) && hasOtherNodes,
       migration:
-        replicationJobs(store).some((job) => job.vmid === vmid) &&
+        replicated.has(vmid) &&
         replicationStrategies[type]
           .volumesIn(file.properties)
           .some((volume) => !volume.isWanted && isLocal(volume)),
@@ -65,7 +86,8 @@ export function snapshotLimitsOf(
   services: Services,
   candidates: readonly SnapshotGuest[],
 ): { kind: Kind; guests: number[]; text: Text }[] {
-  const found = candidates.map((guest) => ({ vmid: guest.vmid, limits: limitsOf(services, guest) }));
+  const findLimits = snapshotLimitFinder(services);
+  const found = candidates.map((guest) => ({ vmid: guest.vmid, limits: findLimits(guest) }));
   return kinds.flatMap((kind) => {
     const guests = found.filter(({ limits }) => limits.includes(kind)).map(({ vmid }) => vmid);
     return guests.length === 0 ? [] : { kind, guests, text: texts[kind](listOf(guests)) };

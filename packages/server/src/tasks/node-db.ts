@@ -58,6 +58,7 @@ export class NodeDb {
         pstart INTEGER NOT NULL, starttime INTEGER NOT NULL, endtime INTEGER, type TEXT NOT NULL, id TEXT NOT NULL,
         user TEXT NOT NULL, status TEXT, method TEXT NOT NULL) STRICT;
       CREATE INDEX IF NOT EXISTS tasks_by_start ON tasks (starttime);
+      CREATE INDEX IF NOT EXISTS tasks_running_first ON tasks (endtime IS NULL, starttime);
       CREATE INDEX IF NOT EXISTS tasks_running ON tasks (upid) WHERE endtime IS NULL;
       CREATE TABLE IF NOT EXISTS status_texts (upid TEXT PRIMARY KEY, text TEXT NOT NULL) STRICT;
       CREATE TABLE IF NOT EXISTS task_guests (upid TEXT NOT NULL, vmid INTEGER NOT NULL,
@@ -130,7 +131,7 @@ export class NodeDb {
     const { sql, values } = conditions(filter);
     const [total] = this.sql<SqlValue[], [number]>(`SELECT count(*) FROM tasks ${sql}`).get(...values) ?? [0];
     const limit = filter.limit === 0 ? -1 : (filter.limit ?? 50);
-    // Without this term, the index provides the order and SQLite stops at the limit.
+    // An index provides each of the two orders, so that SQLite stops at the limit.
     const runningFirst = filter.source === 'all' ? 'endtime IS NULL DESC,' : '';
     const rows = this.sql<SqlValue[], Row>(
       `SELECT ${columns} FROM tasks ${sql} ORDER BY ${runningFirst} starttime DESC, rowid DESC LIMIT ? OFFSET ?`,

@@ -211,7 +211,11 @@ export function timesOf(state: BackupState): BackupTimes {
  * its own backups. If it has a qcow2 disk, which could be an overlay, it may depend on any deduplicated VM backup.
  */
 export function backupsInUse(store: ConfigStore) {
-  const states = [...usedVmids(store)].map((vmid) => ({ vmid, ...inspectState(store, vmid) }));
+  const vmids = usedVmids(store);
+  const states = catalog.backupState.list(store).flatMap(({ path, text }) => {
+    const vmid = Number(catalog.backupState.match(path)?.vmid);
+    return vmids.has(vmid) ? { vmid, ...stateDocument.inspect(text) } : [];
+  });
   const damaged = states.flatMap(({ vmid, damage }) => (damage ? vmid : []));
   const mayHaveOverlay = damaged.some((vmid) =>
     store.get(catalog.vmConfig.path(guestOwner(store, vmid)?.node ?? '', vmid))?.text.includes('qcow2'),

@@ -31,6 +31,18 @@ test('does not report a backup as missing from a listing that began before it wa
   expect(await stateOf()).toEqual({ lack: 'backup-missing' });
 });
 
+test('queries the configuration less than once per guest for a report on all guests', async () => {
+  const store = new MemoryStore();
+  const vmids = Array.from({ length: 1000 }, (_, index) => 100 + index);
+  for (const vmid of vmids) await store.commit([], [{ path: `vmlist/${vmid}`, text: 'qemu pve1\n' }]);
+  const paths = { root: '/data', storage: '/data/storage' };
+  const inventory = new BackupInventory(testServices({ store, storage: { list: async () => [] }, paths }));
+  const get = vi.spyOn(store, 'get');
+  const states = await inventory.statesOf(vmids, new AbortController().signal);
+  expect([...states.keys()]).toEqual(vmids);
+  expect(get.mock.calls.length).toBeLessThan(vmids.length);
+});
+
 test.each([
   ['0', { lack: 'backup-missing' }, undefined],
   ['1', { lack: 'backup-unreadable' }, 1],

@@ -6,12 +6,15 @@ import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
+import { withPreloadedGuests } from '../../config-store/preloaded.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { usedVmids } from '../../guests/core/guest-store.ts';
 import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { readStorageConfig } from '../../storage/core/config/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/core/config/storage-config.ts';
 import type { Volume } from '../../storage/core/manager.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { TimeSlices } from '../../util/time-slices.ts';
 import { type BackupState, backupState, storedTimes } from '../core/guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
@@ -68,6 +71,8 @@ interface ListingOptions {
   readonly notBeforeMs?: number;
 }
 
+/** A backup that is not on record is read once, which starts a program for an archive. */
+const maxConcurrentGuests = 4;
 const urgentTimeoutMs = 300;
 const listTimeoutMs = 5000;
 /** Counts from the start of a listing, so that a storage that hangs causes this delay only once. */
@@ -87,12 +92,12 @@ export class BackupInventory {
     signal: AbortSignal,
     options: ListingOptions = {},
   ): Promise<Map<number, CheckedBackupState>> {
-    const { store } = this.services;
     if (vmids.length === 0) return new Map();
+    const before = withPreloadedGuests(this.services.store);
     const only = vmids.length === 1 && !options.isBackground ? vmids[0] : undefined;
     const lastBackups = new Set(
-      (only === undefined ? [...usedVmids(store)] : [only]).flatMap((vmid) => {
-        const state = backupState(store, vmid);
+      (only === undefined ? [...usedVmids(before)] : [only]).flatMap((vmid) => {
+        const state = backupState(before, vmid);
         return [state.backup?.volume, ...storedTimes(state).map((entry) => storedKey(vmid, ...entry))];
       }),
     );
@@ -106,9 +111,11 @@ export class BackupInventory {
       .filter(({ properties }) => isOn(properties.disable))
       .map(({ storage }) => storage);
     const isAllListed = disabled.length === 0 && places.every(({ listing }) => listing);
-    const owners = new BackupOwners(this.services, signal);
+    // A backup may have ended during the listings.
+    const store = withPreloadedGuests(this.services.store);
+    const owners = new BackupOwners({ store, storage: this.services.storage }, signal);
     const states = new Map<number, CheckedBackupState>();
-    for (const vmid of vmids) {
+    const correct = async (vmid: number) => {
       const {
         backup: recorded,
         sameDisk,
@@ -131,7 +138,7 @@ export class BackupInventory {
         const isCheckable = recorded.problem !== undefined && isAllListed;
         const lastGood = isCheckable ? { lastGood: existingLastGood(rest.lastGood, usable[0]) } : {};
         states.set(vmid, { ...rest, ...lastGood, backup: recorded, sameDisk: sameDisk === true });
-        continue;
+        return;
       }
       const isOutOfReach =
         backups.some(({ unreadable }) => unreadable !== undefined) ||
@@ -151,7 +158,12 @@ export class BackupInventory {
         });
         break;
       }
-    }
+    };
+    const slices = new TimeSlices();
+    await mapConcurrent(vmids.length, maxConcurrentGuests, async (index) => {
+      await correct(vmids[index] as number);
+      if (slices.isOver) await slices.next();
+    });
     return states;
   }
 

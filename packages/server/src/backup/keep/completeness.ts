@@ -27,7 +27,8 @@ export async function findLack(
   const { storage, name } = parseVolumeId(backup.volid);
   const index = storages.backupIndex?.(storage);
   // Unlike the listed version, that of a directory changes when one of its files is deleted.
-  const driver = index && (await storages.driver(storage));
+  const isListed = backup.version !== undefined && !isDeduplicated(backup.volid);
+  const driver = index && !isListed ? await storages.driver(storage) : undefined;
   const version = driver?.capabilities.localPath
     ? fileVersion(await stat(driver.path(name)))
     : backup.version;

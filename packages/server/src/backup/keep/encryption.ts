@@ -77,10 +77,13 @@ export const plainArchiveText = (vmid: number): Text =>
 
 /** Returns why the guest cannot be backed up safely. Reads only the configuration, so the storage may be offline. */
 export function encryptionProblem(services: Services, vmid: number, wish: Wish): Text | undefined {
-  const { destination, decrypts } = wish;
-  if (decrypts || destination.kind === 'storage') return undefined;
+  if (!mayStoreUnencrypted(wish)) return undefined;
   return backsUpEncryptedDisk(services.store, vmid) ? plainArchiveText(vmid) : undefined;
 }
+
+/** A storage encrypts the backup of an encrypted disk by itself, but a folder or a stream cannot. */
+export const mayStoreUnencrypted = ({ destination, decrypts }: Wish): boolean =>
+  !decrypts && destination.kind !== 'storage';
 
 export function assertEncryptable(services: Services, vmid: number, wish: Wish): void {
   const problem = encryptionProblem(services, vmid, wish);

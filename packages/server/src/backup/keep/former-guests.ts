@@ -1,11 +1,14 @@
 /** Names the guest in a backup whose VMID is unused or belongs to another guest now. */
+
 import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { withPreloadedGuests } from '../../config-store/preloaded.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestLabel, guestOwner } from '../../guests/core/guest-store.ts';
 import { uidTime } from '../../guests/core/identity.ts';
 import { guestName } from '../../guests/guest-name.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { TimeSlices } from '../../util/time-slices.ts';
 import { withBackup } from '../core/source.ts';
 import { strategyFor } from '../strategies.ts';
 import { versionOf } from './backup-facts.ts';
@@ -27,7 +30,10 @@ export async function formerGuests(
 ): Promise<Map<string, AnyText>> {
   const owners = new BackupOwners(services, signal);
   const vmids = new Set(backups.flatMap(({ vmid }) => vmid ?? []));
-  const createdMs = new Map([...vmids].map((vmid) => [vmid, uidTime(services.store, vmid) || Infinity]));
+  const store = withPreloadedGuests(services.store);
+  const createdMs = new Map(
+    await new TimeSlices(signal).map(vmids, (vmid) => [vmid, uidTime(store, vmid) || Infinity] as const),
+  );
   const older = backups.filter(
     ({ vmid = 0, ctime = 0 }) => ctime * 1000 <= (createdMs.get(vmid) ?? -Infinity) + timeMarginMs,
   );

@@ -61,14 +61,13 @@ export function selectedGuests(
     // The other site would take a new backup of outdated disks for the present state of the guest.
     if (hasStandbyMark(store, id) && (!vmid || options['job-id'] !== undefined)) continue;
     // A VMID can be claimed before its config exists.
-    const properties = () =>
-      store.get(guestPath(owner.type, owner.node, id))
-        ? guestProperties(store, owner.type, owner.node, id)
-        : {};
+    const text = () => store.get(guestPath(owner.type, owner.node, id))?.text;
+    const properties = () => (text() === undefined ? {} : guestProperties(store, owner.type, owner.node, id));
     const guestTags = tags || id >= firstSelftestVmid ? properties().tags : undefined;
     if (!isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags })) continue;
     // The first copy of an import stays locked for days, and would fail every run until the cutover.
-    if (vmid || !isImportClaim(properties())) guests.push({ type: owner.type, vmid: id, node: owner.node });
+    const isClaim = !vmid && /^lock:/m.test(text() ?? '') && isImportClaim(properties());
+    if (!isClaim) guests.push({ type: owner.type, vmid: id, node: owner.node });
   }
   return guests;
 }

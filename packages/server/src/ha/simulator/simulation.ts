@@ -1,4 +1,5 @@
 /** Runs the managers and agents of all nodes in a simulated cluster, in a fixed order and on a fake clock. */
+import type { TimeSlices } from '../../util/time-slices.ts';
 import { Agent } from '../agent.ts';
 import type { Ending } from '../env.ts';
 import { Manager } from '../manager/manager.ts';
@@ -71,7 +72,7 @@ export class Simulation {
   }
 
   /** Runs all rounds that start before `time`. */
-  async runUntil(time: number): Promise<void> {
+  async runUntil(time: number, slices?: TimeSlices): Promise<void> {
     const { timing, nodes } = this.world;
     const step = Math.min(timing.step, timing.round / (2 * nodes.size + 1));
     while (this.nextRound < time) {
@@ -79,6 +80,7 @@ export class Simulation {
       this.world.advance(at);
       for (const actor of this.actors.values()) if (this.isUp(actor)) await actor.env.runGuard();
       for (const actor of this.actors.values()) {
+        if (slices?.isOver) await slices.next();
         this.world.advance(at);
         await this.managerRound(actor);
         at += step;

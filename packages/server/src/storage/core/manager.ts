@@ -48,6 +48,8 @@ export interface VolumeFilter extends Pick<ListFilter, 'reread'> {
   readonly content?: ContentType;
   readonly vmid?: number;
   readonly withTrash?: boolean;
+  /** With the content `images`, also lists the disks of containers, after those of VMs. */
+  readonly withContainers?: boolean;
 }
 
 /** A finished file that a task is about to add to a storage. */

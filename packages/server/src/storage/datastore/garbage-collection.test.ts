@@ -185,18 +185,20 @@ function intercept(before: (call: string) => Promise<void>): () => void {
     'mkdir' | 'writeFile' | 'rename' | 'rm' | 'unlink' | 'rmdir' | 'readdir',
     (...args: never[]) => Promise<unknown>
   >;
-  const spies = (['mkdir', 'writeFile', 'rename', 'rm', 'unlink', 'rmdir', 'readdir'] as const).map((call) => {
-    const original = calls[call];
-    return vi.spyOn(calls, call).mockImplementation(async (...args) => {
-      if (!isInside && String(args[0]).startsWith(root)) {
-        isInside = true;
-        await before(call).finally(() => {
-          isInside = false;
-        });
-      }
-      return original(...args);
-    });
-  });
+  const spies = (['mkdir', 'writeFile', 'rename', 'rm', 'unlink', 'rmdir', 'readdir'] as const).map(
+    (call) => {
+      const original = calls[call];
+      return vi.spyOn(calls, call).mockImplementation(async (...args) => {
+        if (!isInside && String(args[0]).startsWith(root)) {
+          isInside = true;
+          await before(call).finally(() => {
+            isInside = false;
+          });
+        }
+        return original(...args);
+      });
+    },
+  );
   syncBuiltinESMExports();
   const restore = () => {
     for (const spy of spies) spy.mockRestore();

@@ -19,7 +19,13 @@ import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import type { GarbageCollectionResult } from './datastore.ts';
-import { concurrentFileCalls, digestPattern, digestsInUse, findGarbage, namesIn } from './space/references.ts';
+import {
+  concurrentFileCalls,
+  digestPattern,
+  digestsInUse,
+  findGarbage,
+  namesIn,
+} from './space/references.ts';
 import { type CollectionRun, deleteChunkFile, removeUnusedGroups, sweepInPlace } from './space/sweep.ts';
 import { discardAbandonedBackups, listUnfinishedBackups } from './space/unfinished.ts';
 

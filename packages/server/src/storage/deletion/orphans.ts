@@ -23,9 +23,9 @@ const guestConfig = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$/;
 export function createOrphanFilter(
   services: OrphanServices,
   storage: string,
+  usersOf = indexVolumeUsers(services, storage),
 ): (volume: Pick<Volume, 'content' | 'vmid' | 'volid' | 'ctime'>) => boolean {
   const { store, tasks } = services;
-  const usersOf = indexVolumeUsers(services, storage);
   const busy = new Set<number>();
   for (const { path, text } of store.list('nodes/')) {
     const vmid = guestConfig.exec(path)?.[1];

@@ -58,6 +58,7 @@ import { guestName } from '../../../guests/guest-name.ts';
 import type { Services } from '../../../node/services.ts';
 import { jobRuns } from '../../../tasks/jobs/history.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
+import { TimeSlices } from '../../../util/time-slices.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackup } from '../../policy/backup-access.ts';
@@ -161,15 +162,16 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
       .filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']))
       .map((guest) => ({ ...guest, pool: poolOf(config, guest.vmid) }));
   };
-  table.on(backupJobVolumes, ({ id }, call) => {
+  table.on(backupJobVolumes, async ({ id }, call) => {
     const isSelected = selectionOf(selectionIn(requireJob(store, jobSectionType, id)));
     const selected = visibleGuests(call).filter(isSelected);
+    const view = withPreloadedGuests(store);
     return {
-      children: selected.map(({ vmid, type, node, name }) => ({
+      children: await new TimeSlices(call.signal).map(selected, ({ vmid, type, node, name }) => ({
         id: vmid,
         type,
         ...(name === undefined ? {} : { name }),
-        children: coveredDisks(store, type, node, vmid).map(({ key, volume, included }) => ({
+        children: coveredDisks(view, type, node, vmid).map(({ key, volume, included }) => ({
           id: key,
           name: volume,
           included: included ? (1 as const) : (0 as const),
@@ -178,12 +180,13 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
       })),
     };
   });
-  table.on(backupSizes, (_params, call) =>
-    visibleGuests(call).map(({ vmid, type, node }) => ({
+  table.on(backupSizes, (_params, call) => {
+    const view = withPreloadedGuests(store);
+    return new TimeSlices(call.signal).map(visibleGuests(call), ({ vmid, type, node }) => ({
       vmid,
-      size: coveredBytes(store, type, node, vmid),
-    })),
-  );
+      size: coveredBytes(view, type, node, vmid),
+    }));
+  });
   table.on(backupScreenshot, async ({ vmid, volume }, call) => {
     const path = screenshotPath(paths.root, vmid);
     // The file is named after the VMID, so it may show an earlier guest, which permissions on the VMID do not cover.
@@ -204,16 +207,18 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
       call.signal,
     );
     const schedule = new BackupSchedule(withPreloadedGuests(store));
-    return visible.map((guest) => {
+    return new TimeSlices(call.signal).map(visible, (guest) => {
       const { vmid, type, name } = guest;
       const row = { vmid, type, ...(name === undefined ? {} : { name }) };
       return { row, ...protectionOf(guest, states.get(vmid) ?? {}, schedule) };
     });
   };
   table.on(guestBackupStates, async (params, call) => {
-    return (await protections(call, params.vmid)).map(({ row, ...protection }) => {
+    const all = await protections(call, params.vmid);
+    const view = withPreloadedGuests(store);
+    return new TimeSlices(call.signal).map(all, ({ row, ...protection }) => {
       const { lastBackup, lastGood, isOverdue, isUpToDate, excludedDisks: excluded, test } = protection;
-      const failedOn = destinationProblems(guestName(store, row.vmid), protection.destinations);
+      const failedOn = destinationProblems(guestName(view, row.vmid), protection.destinations);
       return {
         ...row,
         node: protection.guest.node,

@@ -1,4 +1,5 @@
 /** Handlers that find and install the updates of guests. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { execPrivileges } from '@ryokan/api/methods/guests/guest-exec.ts';
 import {
@@ -22,10 +23,10 @@ import { runShell } from '../../../guest-updates/packages/step.ts';
 import { authorizeUpdate, mayUpdate } from '../../../guest-updates/permissions.ts';
 import { UpdateRun } from '../../../guest-updates/run.ts';
 import { nowSeconds, readState, readStates, saveState, stateOfGuest } from '../../../guest-updates/state.ts';
-import { requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
+import { requireGuestOwner } from '../../../guests/core/guest-store.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
 import type { Services } from '../../../node/services.ts';
-import { snapshotGuests } from '../../../snapshot-jobs/jobs.ts';
+import { listSnapshotGuests, snapshotGuests } from '../../../snapshot-jobs/jobs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -115,12 +116,13 @@ function isTaskRunning({ tasks, peers }: DaemonServices, upid: string): boolean 
   return task !== undefined && task.endtime === undefined;
 }
 
-function listUpdates(services: DaemonServices, call: Call): GuestUpdates[] {
+async function listUpdates(services: DaemonServices, call: Call): Promise<GuestUpdates[]> {
   const { store, resources } = services;
+  const isVisible = (vmid: number) => call.can(`/vms/${vmid}`, ['VM.Audit']);
+  const guests = await listSnapshotGuests(store, isVisible, call.signal);
   const states = readStates(store);
   const now = nowSeconds();
-  const visible = [...usedVmids(store)].filter((vmid) => call.can(`/vms/${vmid}`, ['VM.Audit']));
-  return snapshotGuests(store, visible).map((guest) => {
+  return guests.map((guest) => {
     const { vmid, type, node, file } = guest;
     const { name, status, uptime, uid } = resources.get(`${type}/${vmid}`) ?? {};
     const live = {

@@ -21,14 +21,14 @@ import { createGuestJob, updateGuestJob } from '../../../backup/take/job-changes
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
-import { requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
+import { requireGuestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../node/services.ts';
 import { expireSnapshot } from '../../../snapshot-jobs/expiry.ts';
 import { protectionOf } from '../../../snapshot-jobs/guest-protection.ts';
 import {
   guestsOfJob,
+  listSnapshotGuests,
   retentionOf,
-  snapshotGuests,
   surplusAfterRun,
   snapshotJobSection as type,
 } from '../../../snapshot-jobs/jobs.ts';
@@ -76,12 +76,9 @@ export function snapshotJobHandlers(table: HandlerTable, services: DaemonService
   table.on(snapshotJobs, (_params, call) => access.visibleJobs(call).map((job) => formatJob(services, job)));
   table.on(snapshotJob, ({ id }, call) => formatJob(services, access.requireVisible(call, id)));
   const visibleGuests = (call: Call) =>
-    snapshotGuests(
-      store,
-      [...usedVmids(store)].filter((vmid) => call.can(`/vms/${vmid}`, ['VM.Audit'])),
-    );
-  table.on(snapshotLimits, (selection, call) => {
-    const guests = visibleGuests(call).filter(
+    listSnapshotGuests(store, (vmid) => call.can(`/vms/${vmid}`, ['VM.Audit']), call.signal);
+  table.on(snapshotLimits, async (selection, call) => {
+    const guests = (await visibleGuests(call)).filter(
       selectionOf({ ...selection, all: selection.all || isEmptySelection(selection) }),
     );
     return snapshotLimitsOf(services, guests).map(({ text, ...limit }) => ({
@@ -89,8 +86,8 @@ export function snapshotJobHandlers(table: HandlerTable, services: DaemonService
       ...withTexts({ text }),
     }));
   });
-  table.on(guestProtection, (params, call) => {
-    return protectionOf(services, visibleGuests(call), params['all-snapshots'] ?? false);
+  table.on(guestProtection, async (params, call) => {
+    return protectionOf(services, await visibleGuests(call), params['all-snapshots'] ?? false);
   });
   changeHandlers(table, services);
 }

@@ -2,6 +2,7 @@
 
 import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import { userCfg } from '../../../access/access-documents.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { hasStandbyMark } from '../../../guests/core/config/standby-mark.ts';
 import { backupStatePath } from '../../../guests/core/guest-store.ts';
@@ -11,6 +12,7 @@ import { storageConfigPath } from '../../../storage/core/config/storage-config.t
 import { jobs } from '../../../tasks/jobs/jobs.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
 import { readableTime } from '../../../util/readable-time.ts';
+import { TimeSlices } from '../../../util/time-slices.ts';
 import { backupState } from '../../core/guest-state.ts';
 import { isSelftestGuest, jobSectionType } from '../../core/job-selection.ts';
 import type { BackupInventory, CheckedBackupState } from '../../keep/backup-inventory.ts';
@@ -44,8 +46,9 @@ export const backupsCheck = (
     id: 'backups',
     scope: 'cluster',
     intervalMs: 10 * 60_000,
-    inputs: () =>
-      JSON.stringify([
+    inputs() {
+      const view = withPreloadedGuests(store);
+      return JSON.stringify([
         jobs(store, jobSectionType),
         store.get(storageConfigPath)?.revision,
         // A job can select the guests of a pool.
@@ -53,10 +56,11 @@ export const backupsCheck = (
         endedTasks(),
         coverageOf(guests()),
         [...guests()].map(({ vmid, node, tags, template, lock }) => [
-          ...[vmid, node, tags, template, lock === 'create', hasStandbyMark(store, vmid)],
-          store.get(backupStatePath(vmid))?.revision,
+          ...[vmid, node, tags, template, lock === 'create', hasStandbyMark(view, vmid)],
+          view.get(backupStatePath(vmid))?.revision,
         ]),
-      ]),
+      ]);
+    },
     async refresh() {
       notBeforeMs = performance.now();
     },
@@ -88,7 +92,9 @@ export const backupsCheck = (
             });
       return protectionFindings(
         store,
-        sorted.map((guest) => protectionOf(guest, states.get(guest.vmid) ?? {}, schedule)),
+        await new TimeSlices().map(sorted, (guest) =>
+          protectionOf(guest, states.get(guest.vmid) ?? {}, schedule),
+        ),
         defaultJobRemedy,
       );
     },

@@ -18,8 +18,8 @@ export class CachedBackupStates {
   ) {}
 
   /** Returns the current record, corrected by the last listing of the storages. */
-  of(vmid: number): CheckedBackupState {
-    const record = backupState(this.store, vmid);
+  of(vmid: number, store = this.store): CheckedBackupState {
+    const record = backupState(store, vmid);
     const entry = this.checked.get(vmid);
     if (!entry || entry.recorded !== lastGoodTime(record)) return record;
     const { state } = entry;

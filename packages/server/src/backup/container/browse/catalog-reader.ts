@@ -2,7 +2,7 @@
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { decodeName, parentOf } from '../../../util/file-name.ts';
 import type { FileType } from '../../../util/tar-stream/file-entry.ts';
-import type { TimeSlices } from '../../core/files/time-slices.ts';
+import type { TimeSlices } from '../../../util/time-slices.ts';
 import { catalogLetters, catalogMagic } from '../pxar/catalog.ts';
 import { type ListedEntry, nameOf } from './backup-tree.ts';
 

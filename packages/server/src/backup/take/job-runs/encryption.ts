@@ -11,7 +11,7 @@ import type { RunOptions } from '../../core/node-defaults.ts';
 import { destinationAddress } from '../../core/options.ts';
 import { planRun } from '../../core/run-plan.ts';
 import type { BackupServices } from '../../core/services.ts';
-import { encryptionProblem } from '../../keep/encryption.ts';
+import { encryptionProblem, mayStoreUnencrypted } from '../../keep/encryption.ts';
 import { isRecoveryKeyClaimed } from '../../keep/node-config/recovery-key.ts';
 import { selectedGuests } from '../selection.ts';
 
@@ -23,6 +23,7 @@ function jobProblems(services: BackupServices, job: Section): Map<number, Text> 
   const { options } = planRun({ storage, dumpdir } as RunOptions);
   const decrypts = decrypt === undefined ? options.decrypt === true : isOn(decrypt);
   const wish = { destination: destinationAddress(options), decrypts };
+  if (!mayStoreUnencrypted(wish)) return problems;
   const selection = selectionIn(job);
   for (const { vmid } of selectedGuests(services, selection as RunOptions, selection.node)) {
     const problem = encryptionProblem(services, vmid, wish);

@@ -39,7 +39,9 @@ export async function list(
   const volumes = infos
     .map((info) => volumeOf(storage, info, isContainer, records, failed))
     .filter(({ setAside }) => filter.withTrash || !setAside?.trash);
-  return content === undefined ? volumes : volumes.filter((volume) => volume.content === content);
+  if (content === undefined) return volumes;
+  const wanted = filter.withContainers ? [content, 'rootdir'] : [content];
+  return wanted.flatMap((type) => volumes.filter((volume) => volume.content === type));
 }
 
 export async function info(manager: ManagerContext, volid: string): Promise<Volume> {

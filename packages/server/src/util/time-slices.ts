@@ -6,7 +6,7 @@ const sliceMs = 5;
 export class TimeSlices {
   private endMs = performance.now() + sliceMs;
 
-  constructor(private readonly signal: AbortSignal) {}
+  constructor(private readonly signal?: AbortSignal) {}
 
   get isOver(): boolean {
     return performance.now() > this.endMs;
@@ -15,7 +15,17 @@ export class TimeSlices {
   /** Yields to the event loop. Rejects if the request was aborted. */
   async next(): Promise<void> {
     await setImmediate();
-    this.signal.throwIfAborted();
+    this.signal?.throwIfAborted();
     this.endMs = performance.now() + sliceMs;
+  }
+
+  /** Like `Array.map`, but yields whenever a slice is over. */
+  async map<Item, Result>(items: Iterable<Item>, convert: (item: Item) => Result): Promise<Result[]> {
+    const results: Result[] = [];
+    for (const item of items) {
+      if (this.isOver) await this.next();
+      results.push(convert(item));
+    }
+    return results;
   }
 }
