@@ -54,7 +54,7 @@ interface View {
   readonly session?: BrowserContextOptions['storageState'];
 }
 
-function launchBrowser(): Promise<Browser> {
+export function launchBrowser(): Promise<Browser> {
   if (!existsSync(browserPath)) throw new CannotMeasure(`there is no ${browserPath}`);
   // Load Playwright at run time, because a bundled copy cannot find its own files.
   const { chromium } = createRequire(import.meta.url)('playwright-core') as { chromium: typeof Chromium };
@@ -169,7 +169,7 @@ function figures(
 }
 
 /** Logs in through the form and returns the browser's storage state. */
-async function logIn(browser: Browser, node: TestNode): Promise<NonNullable<View['session']>> {
+export async function logIn(browser: Browser, node: TestNode): Promise<NonNullable<View['session']>> {
   const context = await browser.newContext({ ignoreHTTPSErrors: true, locale: 'en-US' });
   try {
     const page = await context.newPage();

@@ -7,6 +7,7 @@ import { Problem, runMain } from '@ryokan/admin/terminal.ts';
 import { cleanUpAfterInterruption } from '../test/support/node/interruption.ts';
 import { backup, backupSideBySide } from './backup/backup.ts';
 import { differentialRestore } from './backup/differential.ts';
+import { collectorRole, garbageCollection } from './backup/garbage-collection.ts';
 import { manyBackups } from './backup/many-backups.ts';
 import { manyFiles } from './backup/many-files.ts';
 import { backupRestart } from './backup/restart.ts';
@@ -51,6 +52,7 @@ import { startUp, startUpSideBySide } from './start-up.ts';
 import { storage } from './storage.ts';
 import { peersRole } from './sweep/peers.ts';
 import { sweep, sweepCluster } from './sweep/sweep.ts';
+import { sweepWeb } from './sweep/web.ts';
 import { containerReplication } from './transfer/container-replication.ts';
 import { importDowntime } from './transfer/import-downtime.ts';
 import { offlineTransfer, transfer } from './transfer/transfer.ts';
@@ -81,6 +83,7 @@ const benches: Readonly<Record<string, Bench>> = {
   'differential-restore': differentialRestore,
   standby,
   'backup-scale': backupScale,
+  'garbage-collection': garbageCollection,
   'many-backups': manyBackups,
   'many-files': manyFiles,
   s3,
@@ -98,6 +101,7 @@ const benches: Readonly<Record<string, Bench>> = {
   scale,
   sweep,
   'sweep-cluster': sweepCluster,
+  'sweep-web': sweepWeb,
 };
 
 /** The benchmarks that support `--against`. */
@@ -117,6 +121,7 @@ const roles: Readonly<Record<string, () => Role>> = {
   load: loadRole,
   guests: guestsRole,
   peers: peersRole,
+  collector: collectorRole,
 };
 
 /** Returns the benchmark `name`. `against` is a commit or empty. */

@@ -3,8 +3,10 @@ import { copyFileSync, mkdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatUpid } from '@ryokan/api/schema/upid.ts';
+import { catalog } from '@ryokan/server/config-store/catalog/catalog.ts';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
 import { type ConfigStore, update, type Write } from '@ryokan/server/config-store/store.ts';
+import type { UpdateState } from '@ryokan/server/guest-updates/state.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { NodeDb } from '@ryokan/server/tasks/node-db.ts';
@@ -17,6 +19,7 @@ import { Helper } from '../lib/children.ts';
 import type { BenchContext } from '../lib/figure.ts';
 import { configOf, firstVmid } from '../lib/guests.ts';
 import { addDatastore } from '../lib/storages.ts';
+import { stallProbeEnv } from './daemon-meter.ts';
 import { fillTrash, writeChanges, writeMetrics } from './history.ts';
 import type { PeersRequest } from './peers.ts';
 
@@ -31,6 +34,8 @@ export interface Installation {
   readonly values: Values;
   /** The node's /etc/pve, in the mount namespace of its daemon. */
   readonly configFolder: string;
+  /** For `readStalls`. */
+  readonly stallFile: string;
 }
 
 export interface Size {
@@ -40,6 +45,9 @@ export interface Size {
 }
 
 export const clusterSize: Size = { guests: 3000, nodes: 15 };
+
+export const isSelected = (name: string): boolean =>
+  new RegExp(process.env.RYOKAN_BENCH_ROWS ?? '').test(name);
 
 export const firstContainer = 5000;
 /** A VM with a disk, which the limited user can see. */
@@ -60,14 +68,21 @@ export async function withInstallation<T>(
 ): Promise<T> {
   const folder = await mkdtemp('/var/tmp/ryokan-bench-');
   const configFolder = join(folder, 'pve');
+  const stallFile = join(folder, 'stalls');
   // In its own network namespace, a new read cannot reach other machines.
-  const node = await startNode({ name: 'bench', natBridge: true, args: ['--config-folder', configFolder] });
+  const node = await startNode({
+    name: 'bench',
+    natBridge: true,
+    args: ['--config-folder', configFolder],
+    env: stallProbeEnv(stallFile),
+  });
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => rm(folder, { recursive: true }));
   cleanup.defer(() => node.stop());
   note(`building an installation with ${size.guests} guests`);
   const peers = range(1, size.nodes - 1).map((index) => `peer${index}`);
   await fill(node, folder, size.guests, peers);
+  note('creating the samples');
   const [root, limited] = [await sessionOf(node, 'root@pam'), await sessionOf(node, userOf(0))];
   for (const session of [root, limited]) cleanup.defer(() => session.close());
   const values = await createSamples(node, root);
@@ -82,7 +97,7 @@ export async function withInstallation<T>(
       size.nodes;
     await waitFor(isOnline, { timeout: 60, what: 'the simulated nodes' });
   }
-  return await work({ node, root, admin: await node.admin(), limited, values, configFolder });
+  return await work({ node, root, admin: await node.admin(), limited, values, configFolder, stallFile });
 }
 
 async function fill(node: TestNode, folder: string, guests: number, peers: readonly string[]): Promise<void> {
@@ -123,14 +138,23 @@ async function fill(node: TestNode, folder: string, guests: number, peers: reado
   await node.up();
 }
 
-/** Each container has a service check, and every tenth is a stack. */
+/** Each guest has pending updates. Each container has a service check, and every tenth is a stack. */
 function guestWrites(vmid: number, node: string): Write[] {
   const extras = `check: http:80/\n${vmid % 10 === 0 ? 'stack: 1\n' : ''}`;
   const [type, folder, text] =
     vmid < firstContainer
       ? ['qemu', 'qemu-server', configOf(vmid)]
       : ['lxc', 'lxc', containerConfigOf(vmid) + extras];
+  const names = range(0, 20).map((index) => `package${index}`);
+  const updates: UpdateState = {
+    ...(type === 'lxc' && { uid: `guest${vmid}` }),
+    packages: {
+      time: Math.floor(Date.now() / 1000),
+      found: { count: 20, held: 0, needsReboot: false, names },
+    },
+  };
   return [
+    { path: catalog.guestUpdates.path(vmid), text: JSON.stringify(updates) },
     { path: `nodes/${node}/${folder}/${vmid}.conf`, text },
     { path: `vmlist/${vmid}`, text: `${type} ${node}\n` },
   ];

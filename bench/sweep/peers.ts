@@ -1,6 +1,6 @@
 /**
  * Simulates the other nodes of a cluster inside the network namespace of one real node. A peer streams the rows of its
- * guests, which all run. It answers any other request with the real node's first response to the same request.
+ * guests, which all run. It answers any other request about itself with the real node's first response to the same request.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:https';
@@ -41,9 +41,11 @@ async function simulatePeers({ dataDir, node, peers, headers }: PeersRequest): P
     data: ResourceRow[];
   };
   const server = createServer(readServedCertificate(paths.pki), async ({ url = '' }, response) => {
-    const [, peer = node] = /^\/api2\/json\/nodes\/([^/]+)/.exec(url) ?? [];
-    if (!url.endsWith('/news')) {
+    const [, peer] = /^\/api2\/json\/nodes\/([^/]+)/.exec(url) ?? [];
+    if (!peer || !url.endsWith('/news')) {
       response.setHeader('Content-Type', 'application/json');
+      // The real node would pass a request about the cluster on to the peers again, and wait for this response.
+      if (!peer) return void response.end('{"data":[]}');
       return void response.end((await responseTo(url.replace(peer, node))).replaceAll(node, peer));
     }
     let count = 0;

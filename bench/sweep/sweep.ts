@@ -2,47 +2,42 @@
  * Calls every read of the method registry, as root and as a limited user, and the everyday changes, on a node with 100
  * guests and on one with 1,000. The targets apply to the CPU time of the daemon and of the programs that a read runs,
  * which other load on the machine distorts less than the elapsed time. RYOKAN_BENCH_ROWS is a regular expression that
- * selects rows by name. The baseline of a row is the node with 100 guests. `sweep-cluster` does the same on one node of a
+ * selects rows by name. No row may stall the daemon's event loop for more than 50 ms. The baseline of a row is the node with 100 guests. `sweep-cluster` does the same on one node of a
  * cluster of 15, with 300 and with 3,000 guests.
  */
-import { readdirSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { ticksPerSecond } from '@ryokan/server/host/process/procfs.ts';
 import { readsOf } from '../../test/support/access/secret-markers.ts';
 import { sleep } from '../../test/support/node/wait.ts';
 import { roundCount } from '../lib/data-path.ts';
 import { asRatio, type Bench, type BenchContext, type Measured, spread } from '../lib/figure.ts';
-import { procFile } from '../lib/processes.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 import { type Change, everydayChanges } from './changes.ts';
-import { clusterSize, type Installation, type Size, withInstallation } from './installation.ts';
+import { readStalls, type Sample, sampleOf } from './daemon-meter.ts';
+import { clusterSize, type Installation, isSelected, type Size, withInstallation } from './installation.ts';
 
 const guestsPerScreen = 50;
 const maxReadMs = 200;
+const maxStallMs = 50;
 const maxGrowth = { read: Number.POSITIVE_INFINITY, list: 12, change: 2 };
 /** Garbage collection and the daemon's periodic work add this much to some calls, so no ratio applies below it. */
 const noiseMs = 10;
 /** A read that takes longer is repeated only once. */
 const slowMs = 1000;
 
-interface Sample {
-  readonly ms: number;
-  readonly cpuMs: number;
-}
-
 interface Row {
   readonly kind: keyof typeof maxGrowth;
   /** The first sample includes the filling of caches, and is reported separately. */
   readonly samples: Sample[];
+  /** The longest stall of the daemon's event loop during each sample. */
+  readonly stallsMs?: readonly number[];
 }
-
-const isSelected = (name: string): boolean => new RegExp(process.env.RYOKAN_BENCH_ROWS ?? '').test(name);
 
 export const sweep: Bench = (context) => compare({ guests: 1000, nodes: 1 }, context);
 export const sweepCluster: Bench = (context) => compare(clusterSize, context);
 
-async function compare(size: Size, { note }: BenchContext): Promise<Measured[]> {
+async function compare(size: Size, context: BenchContext): Promise<Measured[]> {
+  const note = (line: string) => context.note(`${process.uptime().toFixed(0)} s: ${line}`);
   const usual = await measureSize({ ...size, guests: size.guests / 10 }, note);
   const large = await measureSize(size, note);
   const figures = [...large].map(([name, row]) => figureOf(name, row, usual.get(name) ?? row));
@@ -62,14 +57,21 @@ function figureOf(name: string, large: Row, usual: Row): Measured {
   const text = { read: `${maxReadMs} ms`, list: `${maxReadMs} ms and ×${growth}`, change: `×${growth}` }[
     large.kind
   ];
+  const [firstStallMs = 0, ...laterStallsMs] = large.stallsMs ?? [];
+  // Periodic work can stall any one sample.
+  const stallMs = Math.min(...laterStallsMs);
+  const stall = `stall ${stallMs.toFixed(0)} ms, first ${firstStallMs.toFixed(0)} ms`;
   const elapsed = `${later(large, 'ms').median.toFixed(0)} ms elapsed, first ${large.samples[0]?.ms.toFixed(0)} ms`;
   return {
     name,
     unit: 'ms',
     ours,
     raw,
-    comparison: `${asRatio(ours.median / raw.median)}; ${elapsed}`,
-    target: { text: `at most ${text}`, met: Number.isFinite(ours.max) && ours.median <= limitMs },
+    comparison: `${asRatio(ours.median / raw.median)}; ${elapsed}; ${stall}`,
+    target: {
+      text: `at most ${text}`,
+      met: Number.isFinite(ours.max) && ours.median <= limitMs && stallMs <= maxStallMs,
+    },
   };
 }
 
@@ -80,7 +82,9 @@ function measureSize(size: Size, note: BenchContext['note']): Promise<Map<string
     const reads = await measureReads(installation, daemon, note);
     note('changes');
     const changes = await measureChanges(installation, daemon, note);
-    return new Map([...reads, ...changes, ...(await measureOthers(installation, daemon))]);
+    const rows = [...reads, ...changes, ...(await measureOthers(installation, daemon))];
+    const longestStallMs = readStalls(installation.stallFile);
+    return new Map(rows.map(([name, row]) => [name, { ...row, stallsMs: row.samples.map(longestStallMs) }]));
   });
 }
 
@@ -126,6 +130,8 @@ async function measureReads(
         };
         do samples.push(await sampleOf(daemon, call));
         while (status === 200 && samples.length <= ((samples.at(-1)?.ms ?? 0) > slowMs ? 1 : roundCount()));
+        if ((samples[0]?.ms ?? 0) > slowMs)
+          note(`${user} ${path} took ${samples.map(({ ms }) => ms.toFixed(0))} ms`);
         const kind = method.returns.type === 'array' ? 'list' : 'read';
         if (status === 200)
           rows.set(`${user} ${method.path}${storage ? ` (${storage})` : ''}`, { kind, samples });
@@ -153,7 +159,7 @@ async function measureChanges({ node, root }: Installation, daemon: number, note
       // A worker that exits would add the CPU time of its whole life to an unrelated change.
       const sample = await sampleOf(daemon, () => change(request), false).catch((error: unknown) => {
         note(`${name} failed: ${messageOf(error)}`);
-        return { ms: Infinity, cpuMs: Infinity };
+        return { startedAt: Date.now(), ms: Infinity, cpuMs: Infinity };
       });
       row.samples.push(sample);
     }
@@ -165,21 +171,3 @@ const withDryRun = ([name, verb, path, params]: Change): Change[] => [
   [`dry run: ${name}`, verb, path, { ...params, 'dry-run': 1 }],
   [`change: ${name}`, verb, path, params],
 ];
-
-async function sampleOf(daemon: number, work: () => Promise<unknown>, withChildren = true): Promise<Sample> {
-  const [cpuBefore, startedAt] = [cpuMsOf(daemon, withChildren), performance.now()];
-  await work();
-  return { ms: performance.now() - startedAt, cpuMs: cpuMsOf(daemon, withChildren) - cpuBefore };
-}
-
-/** The scheduler counts the time of threads in ns. That of exited children is only available in clock ticks. */
-function cpuMsOf(pid: number, withChildren: boolean): number {
-  const threads = readdirSync(`/proc/${pid}/task`).map((id) => procFile(pid, `task/${id}/schedstat`));
-  const [user = 0, system = 0] = withChildren
-    ? (procFile(pid, 'stat').split(') ')[1] ?? '').split(' ').slice(13, 15).map(Number)
-    : [];
-  return threads.reduce(
-    (sum, text) => sum + Number(text.split(' ')[0]) / 1e6,
-    ((user + system) * 1000) / ticksPerSecond,
-  );
-}

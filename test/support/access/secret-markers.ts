@@ -28,7 +28,10 @@ const complete: Readonly<Record<string, number>> = { full: 1, texts: 1, pending:
 
 /** Returns a request for each combination of the values that the method requires. */
 function requestsOf({ path, params }: Method, values: Values) {
-  const options = Object.entries(complete).filter(([name]) => name in params.properties);
+  const maximumOf = (name: string) => (params.properties[name] as { maximum?: number }).maximum ?? Infinity;
+  const options = Object.entries(complete)
+    .filter(([name]) => name in params.properties)
+    .map(([name, value]) => [name, Math.min(value, maximumOf(name))] as const);
   let requests = [{ path, query: Object.fromEntries<string | number>(options) }];
   for (const name of params.required ?? []) {
     // A key such as `lxc/` has the values that follow this part of a path.
