@@ -72,8 +72,8 @@ const portUses = [
   },
   {
     tcp: [ports.handoverPort],
-    en: 'only while the nodes of an [unattended installation](unattended.md) form a cluster',
-    ja: '[無人インストール](unattended.ja.md)したノードがクラスタを構成する間だけ',
+    en: 'only while the nodes of an [unattended installation](installer.md#install-unattended) form a cluster',
+    ja: '[無人インストール](installer.ja.md#無人インストール)したノードがクラスタを構成する間だけ',
   },
   { tcp: [clientPort, peerPort], en: 'etcd, between cluster nodes', ja: 'etcd (クラスタのノード間)' },
   {

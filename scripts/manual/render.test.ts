@@ -49,10 +49,10 @@ const find = (language: string, query: string) =>
   search(JSON.parse(String(files.get(`search.${language}.json`))), query).map(({ url }) => url);
 
 it.each([
-  ['en', 'Removable DISK', '/manual/removable-disk.html'],
+  ['en', 'Removable DISK', '/manual/backup-storage.html#back-up-to-a-removable-disk'],
   ['en', 'test watchdog', '/manual/ha.html#test-the-watchdog'],
   ['ja', 'ウォッチドッグをテスト', '/manual/ha.ja.html#ウォッチドッグのテスト'],
-  ['ja', 'ﾘﾑｰﾊﾞﾌﾞﾙ', '/manual/removable-disk.ja.html'],
+  ['ja', 'ﾘﾑｰﾊﾞﾌﾞﾙ', '/manual/backup-storage.ja.html#リムーバブルディスクへのバックアップ'],
   ['en', 'create VM', '/manual/vms.html#create'],
   ['en', 'delete VM', '/manual/vms.html#remove'],
   ['en', 'create user', '/manual/users.html#add-users'],

@@ -35,7 +35,9 @@ test('searches the manual in Japanese', async () => {
     await page.getByRole('heading', { level: 1, name: 'スナップショット' }).waitFor();
     await page.getByRole('searchbox').fill('リムーバブル');
     await page.getByRole('search').getByRole('link').first().click();
-    await page.getByRole('heading', { level: 1, name: 'リムーバブル' }).waitFor();
-    expect(page.url()).toBe(`${server.url}/manual/removable-disk.ja.html`);
+    await page.getByRole('heading', { level: 2, name: 'リムーバブル' }).waitFor();
+    expect(decodeURI(page.url())).toBe(
+      `${server.url}/manual/backup-storage.ja.html#リムーバブルディスクへのバックアップ`,
+    );
   });
 });

@@ -1,5 +1,5 @@
 /**
- * Restores a replicated VM whose disk is lost, as docs/guide/recover-guests.md describes.
+ * Restores a replicated VM whose disk is lost, as docs/guide/restore.md describes.
  *
  * @module-tag safety
  */

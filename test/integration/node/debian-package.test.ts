@@ -228,8 +228,10 @@ test('a reboot shuts the guests down cleanly while the node is stopped', async (
 /** Runs a code block of the manual's section "Uninstall" in the checkout, and confirms apt's question. */
 async function uninstall(method: 'package' | 'checkout'): Promise<void> {
   const section =
-    (await readFile(inProject('docs/guide/uninstall.md'), 'utf8')).split('## Uninstall')[1] ?? '';
-  const [forPackage = '', forCheckout = ''] = section.split(/\*\*Checkout or npm\.\*\*|## Witness/);
+    (await readFile(inProject('docs/guide/install.md'), 'utf8')).split('## Uninstall\n')[1] ?? '';
+  const [forPackage = '', forCheckout = ''] = section.split(
+    /\*\*Checkout or npm\.\*\*|## Uninstall a witness/,
+  );
   const commands = commandsIn(method === 'package' ? forPackage : forCheckout);
   const script = ['sudo() { "$@"; }', ...commands].join('\n');
   await system.run(['bash', '-ec', script], { cwd: '/checkout', input: 'y\n' });
