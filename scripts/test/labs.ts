@@ -32,6 +32,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
   [labs('debian-guest'), support('vm/agent-checks.ts vm/backup-checks.ts')],
   [labs('freeze-limit'), server('guests/qemu/agent/')],
   [labs('launch-debian'), server('launch/')],
+  [labs('image-build'), server('launch/builders/ launch/images/build.ts')],
   [labs('container-debian container-flow'), server('guests/lxc/setup/ guests/lxc/template/')],
   [labs('kvm-machine'), server('guests/lxc/limits.ts guests/lxc/lxc-config.ts host/process/cgroup.ts')],
   [

@@ -23,7 +23,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/ \/dev\//, 'could erase a disk of this machine: test/lab/disk-replacement.test.ts'],
   [/^ryokan image save /, 'names a guest of the reader: test/integration/vm/save-image.test.ts'],
   [/^ryokan launch /, 'downloads an image: test/lab/launch-debian.test.ts'],
-  [/^ryokan image build /, 'downloads packages from a mirror'],
+  [/^ryokan image build /, 'downloads packages from a mirror: test/lab/image-build.test.ts'],
   [/^ryokan (logs|update-image) db/, 'needs a registry: test/journeys/application.test.ts'],
   [/^ryokan (ssh|console) /, 'needs a login: test/journeys/first-run.test.ts and guests-by-name.test.ts'],
   [/^ryokan (standby|site pair) |--failback/, 'needs another site: test/journeys/second-site.test.ts'],
