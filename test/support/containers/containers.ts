@@ -106,10 +106,7 @@ export class ContainerLab {
     await waitFor(isCleanedUp, { timeout: 60, what: () => `nothing left of it; now: ${left.join(', ')}` });
   }
 
-  /**
-   * Removes all containers and stops the node. An lxcfs that the node started keeps running, because other
-   * nodes on this machine also use it.
-   */
+  /** Removes all containers and stops the node. */
   async close(): Promise<void> {
     for (const { vmid } of await this.admin.get<{ vmid: number }[]>(`${this.node.path}/lxc`)) {
       const removed = this.admin.run('DELETE', this.path(vmid), { force: 1 });

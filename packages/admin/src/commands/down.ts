@@ -1,8 +1,10 @@
 /** Implements `ryokan down`, which stops the node. Guests keep running unless --guests is given. */
+import { messageOf } from '@ryokan/api/errors.ts';
+import { stopUnusedLxcfs } from '@ryokan/server/guests/lxc/lxcfs.ts';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { noteOtherServiceNode, stopNode } from '../node-service.ts';
 import { assertGuestsVisible, pathsOf, runningDaemon } from '../node-settings.ts';
-import { Problem, parseOptions, printLine } from '../terminal.ts';
+import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { shutDownAllGuests } from './shutdown-guests.ts';
 
 /** The default for --timeout, the time that guests get to shut down. */
@@ -37,6 +39,9 @@ export async function down(args: string[]): Promise<number> {
   }
   if (await stopNode(paths)) printLine(`the node at ${paths.root} is down`);
   else printLine(`no node runs at ${paths.root}`);
+  await stopUnusedLxcfs(paths).catch((error: unknown) =>
+    note(`warning: lxcfs could not be stopped: ${messageOf(error)}`),
+  );
   const guests = runningVmids(paths);
   if (guests.length > 0) {
     const what = guests.length === 1 ? '1 guest goes' : `${guests.length} guests go`;

@@ -38,7 +38,7 @@ import { startDhcpClients } from '../dhcp-client.ts';
 import type { LxcHost } from '../host-input.ts';
 import { allowIds, assertIdmapValid, idRanges } from '../ids.ts';
 import { lxcText } from '../lxc-config.ts';
-import { ensureLxcfs } from '../lxcfs.ts';
+import { holdLxcfs } from '../lxcfs.ts';
 import { loadContainerFirewall } from '../net-device.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
@@ -70,7 +70,7 @@ export async function startContainer(
   assertIdmapValid(config, vmid);
   const ids = idRanges(config);
   allowIds(ids);
-  await ensureLxcfs(services);
+  using _lxcfs = await holdLxcfs(services);
   const run = lxcRunPaths(services.paths, vmid);
   mkdirSync(run.folder, { recursive: true, mode: 0o700 });
   await fenceBeforeStart(services, containerConfigRules, vmid, options);
