@@ -141,6 +141,20 @@ describe('TPM', () => {
   const warning = (vmid: number) =>
     waitFor(async () => (await status(vmid)).warning, { timeout: 20, what: 'the warning' });
 
+  test('restarts the image server of a qcow2 state after it has died', async () => {
+    const tpmstate0 = 'local:1,version=v2.0,format=qcow2';
+    await admin.run('POST', `${node.path}/qemu`, { vmid: 119, memory: 64, tpmstate0, freeze: 1, start: 1 });
+    const file = (ending: string) => join(node.dataDir, `run/tpm/119.${ending}`);
+    const serverPid = async () =>
+      Number.parseInt(await readFile(file('server-pid'), 'utf8').catch(() => ''), 10);
+    const killed = await serverPid();
+    signal(killed, 'SIGKILL');
+    await expect.poll(serverPid, { timeout: 60_000 }).toSatisfy((pid: number) => pid > 0 && pid !== killed);
+    expect(await readFile(file('state'), 'latin1')).toContain('nilmptws');
+    expect((await status(119)).warning).toBeUndefined();
+    await act(119, 'stop');
+  });
+
   test('warns when swtpm dies and restores the TPM on the next start', async () => {
     await admin.run('POST', `${node.path}/qemu`, {
       vmid: 110,

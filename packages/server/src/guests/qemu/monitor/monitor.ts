@@ -8,14 +8,13 @@ import { EventEmitter, once } from 'node:events';
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { assertNotDryRun } from '../../../config-store/dry-run.ts';
 import { every, type Periodic } from '../../../host/every.ts';
 import { logSize } from '../../../host/process/log-rotation.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { guestLockName } from '../../../tasks/locks.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
-import type { GuestServices } from '../../core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../core/guest-store.ts';
 import { handleExitOutsideTask } from '../../core/on-exit.ts';
 import { isSameBoot, Outages } from '../../core/outages.ts';
@@ -34,10 +33,12 @@ import {
 import { vmRuntime } from '../lifecycle/runtime.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { watchHelpers } from '../resources/helper-watch.ts';
+import type { TpmServices } from '../resources/tpm-export.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { crashText, qemuUnresponsiveError, unresponsiveQemuText } from './guest-warning.ts';
 import { GuestWatch, qmpResponseTimeoutMs } from './guest-watch.ts';
 import { foreignSignal } from './signals.ts';
+import { TpmServers } from './tpm-servers.ts';
 
 export interface RunningGuest {
   readonly vmid: number;
@@ -75,12 +76,15 @@ export class QemuMonitor {
   private healthCheckTimer: Periodic | undefined;
   private closed = false;
   private readonly events = new EventEmitter();
+  private readonly tpmServers: TpmServers;
 
   constructor(
-    private readonly services: GuestServices,
+    private readonly services: TpmServices,
     private readonly onChange: (vmid: number) => void,
     private readonly outages = new Outages(services),
-  ) {}
+  ) {
+    this.tpmServers = new TpmServers(services, onChange);
+  }
 
   /** Attaches to the VMs that are already running and starts watching for new ones. */
   async open(): Promise<void> {
@@ -101,7 +105,10 @@ export class QemuMonitor {
   }
 
   private refreshAll(): void {
-    for (const { watch } of this.guests.values()) watch?.refresh().catch(() => {});
+    for (const { vmid, watch } of this.guests.values()) {
+      watch?.refresh().catch(() => {});
+      void this.tpmServers.check(vmid);
+    }
   }
 
   /** Cleans up after VMs that exited while the daemon was not running. */
@@ -141,7 +148,11 @@ export class QemuMonitor {
   warning(vmid: number): AnyText | undefined {
     const guest = this.guests.get(vmid);
     if (!guest) return this.outages.reason(vmid);
-    return guest.watch ? guest.watch.warning : unresponsiveQemuText(this.services, guest.vmid, guest.process);
+    const problems = [
+      this.tpmServers.warning(vmid),
+      guest.watch ? guest.watch.warning : unresponsiveQemuText(this.services, vmid, guest.process),
+    ].filter((problem) => problem !== undefined);
+    return problems.length > 1 ? joinTexts(problems, '\n') : problems[0];
   }
 
   /**
@@ -328,6 +339,7 @@ export class QemuMonitor {
 
   private detach(guest: RunningGuest): void {
     if (this.guests.get(guest.vmid) === guest) this.guests.delete(guest.vmid);
+    this.tpmServers.forget(guest.vmid);
     if (this.closed) return;
     this.onChange(guest.vmid);
     // A node that runs out of memory stalls QEMU before it kills it.

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { dataPaths } from '../../../host/paths.ts';
 import { watchHelpers } from './helper-watch.ts';
+import { tpmFiles } from './tpm-process.ts';
 
 let root: string;
 const children: ChildProcess[] = [];
@@ -18,8 +19,9 @@ afterEach(() => {
 });
 
 /** Spawns a fake helper that holds its FIFO open. */
-function helper(name: string): ChildProcess {
-  const path = join(dataPaths(root).qemuRun, `${name}-life`);
+function helper(name: string, folder = dataPaths(root).qemuRun): ChildProcess {
+  mkdirSync(folder, { recursive: true });
+  const path = join(folder, `${name}-life`);
   execFileSync('mkfifo', [path]);
   const fifoFd = openSync(path, 'r+');
   const child = spawn('sleep', ['60'], { stdio: ['ignore', 'ignore', 'ignore', fifoFd] });
@@ -39,6 +41,17 @@ test('reports each helper exit once, including an exit before the watch started'
   share.kill('SIGKILL');
   await expect.poll(() => problems.length).toBe(2);
   expect(problems[1]).toMatch(/^virtiofs3: .*virtiofsd.* has ended/);
+  unwatch();
+});
+
+test('reports the exit of the FUSE export of a TPM state', async () => {
+  const child = helper('100.ready', tpmFiles(dataPaths(root), 100).folder);
+  const problems: string[] = [];
+  const unwatch = watchHelpers(dataPaths(root), 100, (problem) => problems.push(String(problem)));
+  child.kill('SIGKILL');
+  await expect
+    .poll(() => problems)
+    .toEqual([expect.stringMatching(/^tpmstate0: the FUSE export .* has ended/)]);
   unwatch();
 });
 

@@ -1,25 +1,26 @@
 /** Detects the exit of a running VM's helper processes by watching their FIFOs (see helper-process.ts). */
 
-import { closeSync, constants, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../../host/paths.ts';
+import { livenessFifoPath } from './helper-process.ts';
+import { tpmFiles } from './tpm-process.ts';
 
 /**
  * Calls `onEnd` with an actionable message for each of the VM's helpers that exits or has already exited.
- * Returns a function that stops watching.
+ * Returns a function that stops watching. The TPM's image server can be restarted, which monitor/tpm-servers.ts does.
  */
-export function watchHelpers(
-  { qemuRun }: DataPaths,
-  vmid: number,
-  onEnd: (problem: AnyText) => void,
-): () => void {
+export function watchHelpers(paths: DataPaths, vmid: number, onEnd: (problem: AnyText) => void): () => void {
+  const { qemuRun } = paths;
   const pattern = new RegExp(`^${vmid}\\.(tpm|vfs\\d+)-life$`);
   const watches = readdirSync(qemuRun).flatMap((name) => {
     const helper = pattern.exec(name)?.[1];
     return helper === undefined ? [] : [watchFifo(join(qemuRun, name), () => onEnd(problemText(helper)))];
   });
+  const tpmExport = livenessFifoPath(tpmFiles(paths, vmid).fuse.socket);
+  if (existsSync(tpmExport)) watches.push(watchFifo(tpmExport, () => onEnd(tpmExportEnded)));
   return () => {
     for (const unwatch of watches) unwatch();
   };
@@ -54,6 +55,8 @@ function hasEnded(fd: number): boolean {
     return false;
   }
 }
+
+const tpmExportEnded = msg`[qemu.tpmExportEnded] tpmstate0: the FUSE export of the TPM state has ended, so the TPM cannot save changes. Stop and start the guest; the TPM state is kept`;
 
 function problemText(helper: string): Text {
   if (helper === 'tpm') {

@@ -1,15 +1,16 @@
 /** Tests swtpm on an exported image, without QEMU. Each initialization of the TPM is made to write to the image. */
 
 import { existsSync } from 'node:fs';
-import { chmod, mkdir, readFile } from 'node:fs/promises';
+import { chmod, mkdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { ensureDir } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { readPidFile } from '../../../host/process/pidfile.ts';
-import { signalProcess } from '../../../host/process/terminate.ts';
+import { killAndWait, signalProcess } from '../../../host/process/terminate.ts';
 import * as users from '../../../host/process/users.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import { UndoTable, undoRecords } from '../../../tasks/undo.ts';
@@ -18,6 +19,7 @@ import { mirrorUndos, resumeUndo } from '../copy/copy-undos.ts';
 import * as account from '../guest-account.ts';
 import * as power from '../lifecycle/power.ts';
 import * as vmProcess from '../lifecycle/process.ts';
+import { TpmServers } from '../monitor/tpm-servers.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { tpm } from './tpm.ts';
 import { adoptIncomingTpmState, withTpmImageClosed } from './tpm-export.ts';
@@ -131,6 +133,60 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/fuse') || !existsS
       );
       expect((await content()).includes('nilmptws')).toBe(true);
       expect(execute.mock.calls.flat()).not.toContain('cont');
+    });
+
+    const imageServer = () => readPidFile(tpmFiles(bed.services.paths, 100).server.pidFile);
+
+    const catchUp = vi.fn(async () => {});
+
+    async function startAndKillServer(): Promise<TpmServers> {
+      await create({ shared: 1 });
+      await start();
+      const server = imageServer();
+      if (server) await killAndWait(server, 10_000);
+      return new TpmServers({ ...bed.services, membership: { catchUp } }, () => {});
+    }
+
+    test('gets the write that has waited for a killed image server', async () => {
+      const servers = await startAndKillServer();
+      const before = await content();
+      await Promise.all([changeState(), servers.check(100)]);
+      expect(servers.warning(100)).toBeUndefined();
+      expect((await content()).equals(before)).toBe(false);
+    });
+
+    test('has a warning until its killed image server can be restarted', async () => {
+      const servers = await startAndKillServer();
+      const path = await bed.services.storage.path(volid);
+      await rename(path, `${path}.away`);
+      await servers.check(100);
+      expect(String(servers.warning(100))).toMatch(/^tpmstate0: .*cannot be restarted/);
+      await rename(`${path}.away`, path);
+      vi.spyOn(bed.services.locks, 'with').mockRejectedValueOnce(new RyokanError('locked', 'held'));
+      await servers.check(100);
+      expect(String(servers.warning(100))).toContain("the guest's current task");
+      await servers.check(100);
+      expect([servers.warning(100), imageServer()]).toEqual([undefined, expect.anything()]);
+    });
+
+    test('is not reopened on a shared storage without quorum', async () => {
+      const servers = await startAndKillServer();
+      catchUp.mockRejectedValueOnce(new RyokanError('unavailable', 'no quorum'));
+      await servers.check(100);
+      expect([String(servers.warning(100)), imageServer()]).toEqual([
+        expect.stringContaining('no quorum'),
+        undefined,
+      ]);
+    });
+
+    test('keeps its image closed if the daemon checks during a snapshot', async () => {
+      await create({});
+      await start();
+      const servers = new TpmServers({ ...bed.services, membership: { catchUp } }, () => {});
+      await withTpmImageClosed(bed.services, 100, 'tpmstate0', async () => {
+        await servers.check(100);
+        expect([servers.warning(100), imageServer()]).toEqual([undefined, undefined]);
+      });
     });
 
     test('leaves no mount behind if its processes are killed', async () => {

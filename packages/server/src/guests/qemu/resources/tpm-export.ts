@@ -27,7 +27,7 @@ import { parseDrive } from '../drive-value.ts';
 import { guestAccount } from '../guest-account.ts';
 import { hasFuse, tpmStateBytes } from '../tpm-volume.ts';
 import { firstHelperFd, helperFolder, startHelper } from './helper-start.ts';
-import { stopStorageDaemon, storageDaemonProgram, tpmFiles } from './tpm-process.ts';
+import { hasTpmServerDied, stopStorageDaemon, storageDaemonProgram, tpmFiles } from './tpm-process.ts';
 
 /** How long a request of swtpm waits for the server. */
 const reconnectDelaySeconds = 600;
@@ -118,8 +118,7 @@ export async function withTpmImageClosed(
 ): Promise<void> {
   const { incoming, server, fuse } = tpmFiles(services.paths, vmid);
   if (key !== 'tpmstate0' || !readPidFile(fuse.pidFile)) return work();
-  const { tpmstate0 = '' } = readGuest(services.store, 'qemu', services.settings.node, vmid).file.properties;
-  const state = { services, vmid, volid: parseDrive(key, tpmstate0).file };
+  const state = configuredState(services, vmid);
   await stopStorageDaemon(server);
   try {
     if (existsSync(incoming)) {
@@ -133,7 +132,36 @@ export async function withTpmImageClosed(
     }
     await work();
   } finally {
+    await restartServer(state);
+  }
+}
+
+export type TpmServices = GuestServices & { readonly membership: { catchUp(): Promise<void> } };
+
+/** Returns false if the server has not died. The caller must hold the guest lock. */
+export async function restartDeadTpmServer(services: TpmServices, vmid: number): Promise<boolean> {
+  if (!hasTpmServerDied(services.paths, vmid)) return false;
+  // Another node may have taken over the VM, and a storage fence would not stop a new connection.
+  if (isOnSharedStorage(configuredState(services, vmid))) await services.membership.catchUp();
+  await restartServer(configuredState(services, vmid));
+  return true;
+}
+
+/** Throws unless this node owns the VM. */
+function configuredState(services: GuestServices, vmid: number): ExportedState {
+  const { tpmstate0 = '' } = readGuest(services.store, 'qemu', services.settings.node, vmid).file.properties;
+  return { services, vmid, volid: parseDrive('tpmstate0', tpmstate0).file };
+}
+
+/** A failure leaves a stale PID file, as a crash does, so that the daemon reports it and tries again. */
+async function restartServer(state: ExportedState): Promise<void> {
+  const { server } = tpmFiles(state.services.paths, state.vmid);
+  try {
     await startServer(state);
+  } catch (error) {
+    await stopStorageDaemon(server);
+    recreateFile(server.pidFile, '', 0o644);
+    throw error;
   }
 }
 

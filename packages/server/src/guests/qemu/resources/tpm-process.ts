@@ -1,4 +1,5 @@
 /** Stops the processes of a VM's TPM. See tpm.ts and tpm-export.ts for how they are started. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readDirOrEmpty, removeFiles } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
@@ -27,6 +28,17 @@ export function tpmFiles(paths: DataPaths, vmid: number) {
     /** This process has no socket. The name only determines those of its FIFO and its private folder. */
     fuse: { socket: file('ready'), pidFile: file('fuse-pid') },
   };
+}
+
+/**
+ * Returns true if the export is waiting for an image server that has exited unexpectedly. An intended stop removes the
+ * server's PID file.
+ */
+export function hasTpmServerDied(paths: DataPaths, vmid: number): boolean {
+  const { server, fuse } = tpmFiles(paths, vmid);
+  return (
+    existsSync(server.pidFile) && !readPidFile(server.pidFile) && readPidFile(fuse.pidFile) !== undefined
+  );
 }
 
 export async function stopStorageDaemon(files: HelperFiles): Promise<void> {
