@@ -31,6 +31,7 @@ import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
 import { Peers } from '../status/peers.ts';
 import { maySeeTask } from '../status/task-access.ts';
+import { sweepScratchFiles } from '../storage/deletion/leftovers.ts';
 import { TaskManager } from '../tasks/task-manager.ts';
 import { registerAdministration } from './administration.ts';
 import { type Core, createCore, type TaskParts } from './composition.ts';
@@ -182,6 +183,7 @@ function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub):
     workerCommand: [process.execPath, ...workerFlags, installedPath('worker.js'), dataDir],
     undos,
     log,
+    afterWorkerDeath: () => sweepScratchFiles(paths),
     onBeginOrEnd: (row) => clusterLog.addTask(row),
     onTask(row) {
       if (!events.active) return;

@@ -41,6 +41,8 @@ export interface TaskManagerOptions {
   /** Called once when a task starts and once when it ends. */
   readonly onBeginOrEnd?: (row: TaskRow) => void;
   readonly onLog: (row: TaskRow, line: LogLine) => void;
+  /** Called after the undos of a task whose worker has died, before the task ends. */
+  readonly afterWorkerDeath?: () => Promise<void>;
 }
 
 interface RunningTask {
@@ -375,6 +377,7 @@ export class TaskManager implements Tasks {
         const writer = new TaskLogWriter(logFolder, row.upid);
         await killProcessGroup(row.pid, row.pstart);
         await undos.runAll(db, row.upid, (line) => writer.line(line), { interrupted: true });
+        await this.options.afterWorkerDeath?.();
         const status = workerEnded;
         writer.line(taskError(status));
         db.endTask(row.upid, status, now());

@@ -8,6 +8,8 @@ export interface BuildContext {
   readonly progress?: (fraction: number, text: AnyText) => void;
   /** Receives each line that the package tools print. */
   readonly log?: (line: string) => void;
+  /** Called before the scratch folder is created, so that the caller can remove it if this process is killed. */
+  readonly onStaged?: (path: string) => void;
   readonly signal?: AbortSignal;
   /** URL of the HTTP proxy for downloads. A proxy in apt's own configuration takes precedence. */
   readonly proxy?: string | undefined;

@@ -1,8 +1,9 @@
 /** Finds the files of an image that is built from Debian's packages, and builds them. All nodes of a machine share them. */
 import { existsSync, statSync } from 'node:fs';
-import { chmod, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { chmod, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../host/process/exec.ts';
+import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import type { BuildContext } from './build-context.ts';
 
 export interface BuiltImage {
@@ -44,7 +45,9 @@ export async function rebuild(image: BuiltImage, context: BuildContext): Promise
   const [folder, names] = [builtFolderOf(image), [...image.files]];
   await mkdir(folder, { recursive: true, mode: 0o755 });
   await removeOldFolders(image);
-  const work = await mkdtemp(join(imageCacheFolder, 'build-'));
+  const work = stagingPath(imageCacheFolder);
+  context.onStaged?.(work);
+  await mkdir(work, { mode: 0o700 });
   try {
     const result = join(work, 'result');
     await mkdir(result);
@@ -60,7 +63,7 @@ export async function rebuild(image: BuiltImage, context: BuildContext): Promise
 }
 
 async function removeOldFolders(image: BuiltImage): Promise<void> {
-  const ownNames = new RegExp(`^(?:build-\\w{6}|${image.name}-[0-9a-f]{12})$`);
+  const ownNames = new RegExp(`^(?:build-\\w{6}|\\.staging-[0-9a-f]{16}|${image.name}-[0-9a-f]{12})$`);
   for (const name of await readdir(imageCacheFolder)) {
     const folder = join(imageCacheFolder, name);
     if (folder === builtFolderOf(image) || !ownNames.test(name)) continue;

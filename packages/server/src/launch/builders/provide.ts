@@ -23,6 +23,7 @@ export const taskBuildContext = ({ store }: GuestServices, task: TaskContext): B
   signal: task.signal,
   proxy: datacenterOption(store, 'http_proxy'),
   progress: (fraction, text) => task.progress(fraction, text),
+  onStaged: (path) => task.undo(stagedFileUndo, { path }),
   log: (line) => task.log(line.slice(0, 500)),
   step(fraction, text) {
     task.log(text);

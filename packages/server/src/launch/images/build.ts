@@ -10,8 +10,7 @@ import type { Caller } from '../../access/caller.ts';
 import { makeRoomIn, trashBytesIn } from '../../backup/core/space/shared-file-system.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../../guests/core/permissions.ts';
-import { stagingPath } from '../../storage/sources/uploads/staging.ts';
-import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
+import { ownStagingPath } from '../../storage/sources/uploads/staging.ts';
 import { buildDebianCloudImage, scratchBytes } from '../builders/debian-cloud.ts';
 import { sha256Of, taskBuildContext } from '../builders/provide.ts';
 import { requireStorage } from '../plan.ts';
@@ -52,8 +51,7 @@ export function buildImage(
   return withDownloadLock(services, request.image, task, async () => {
     const { image, storage } = await planImageBuild(services, caller, request);
     await makeRoomIn(services, services.paths.run, scratchBytes);
-    const work = stagingPath(services.paths.run);
-    task.undo(stagedFileUndo, { path: work });
+    const work = ownStagingPath(services.paths.run);
     // The tree has setuid programs, so other users must not reach it.
     await mkdir(work, { mode: 0o700 });
     try {

@@ -14,8 +14,8 @@ import { download, withoutPassword } from '../../storage/sources/uploads/downloa
 import { checkSignature } from '../../storage/sources/uploads/signature.ts';
 import { usableBytes } from '../../storage/sources/uploads/sparse-output.ts';
 import {
+  ownStagingPath,
   removeStaleStagingFiles,
-  stagingPath,
   stagingPrefix,
 } from '../../storage/sources/uploads/staging.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -227,7 +227,7 @@ export class ImageFetcher {
   }
 
   private async withScratchFile<T>(work: (path: string) => Promise<T>): Promise<T> {
-    const path = stagingPath(this.folder);
+    const path = ownStagingPath(this.folder);
     try {
       return await work(path);
     } finally {

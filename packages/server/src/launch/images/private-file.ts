@@ -10,7 +10,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { run } from '../../host/process/exec.ts';
 import { isReadableInSandbox } from '../../host/process/sandbox.ts';
 import { usableBytes } from '../../storage/sources/uploads/sparse-output.ts';
-import { ownStagingPath, removeAbandonedStaging } from '../../storage/sources/uploads/staging.ts';
+import { ownStagingPath } from '../../storage/sources/uploads/staging.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { Source } from '../types.ts';
 
@@ -28,8 +28,6 @@ export async function withReadableSource(
     return work(source);
   const { location } = source;
   const { paths } = services;
-  const downloads = join(paths.root, 'downloads');
-  await removeAbandonedStaging(downloads);
   const bytes = (await stat(location)).blocks * 512;
   await makeRoomIn(services, paths.root, bytes);
   if (bytes > (await usableBytes(paths.root)))
@@ -37,7 +35,7 @@ export async function withReadableSource(
       'no-space',
       msg`[launch.noSpaceForCopy] only its owner can read '${location}', and ${paths.root} has no space for a copy. Change the owner of the file to root`,
     );
-  const folder = ownStagingPath(downloads);
+  const folder = ownStagingPath(join(paths.root, 'downloads'));
   await mkdir(folder, { recursive: true, mode: 0o700 });
   try {
     const copy = join(folder, basename(location));

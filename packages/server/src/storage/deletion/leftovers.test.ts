@@ -1,4 +1,4 @@
-import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -9,7 +9,7 @@ import {
   removeStaleStagingFiles,
   stagingPath,
 } from '../sources/uploads/staging.ts';
-import { sweepLeftovers, sweepStorage } from './leftovers.ts';
+import { sweepLeftovers, sweepScratchFiles, sweepStorage } from './leftovers.ts';
 
 let root: string;
 beforeEach(async () => {
@@ -54,6 +54,20 @@ test('keeps files that belong to running tasks, users or snapshots', async () =>
   await mkdir(at('storage/images/101'), { mode: 0o755 });
   expect(await sweep([taskFile])).toEqual([]);
   expect(await sweep([], Date.now() - 60_000)).toEqual([]);
+});
+
+test('removes the scratch files of dead workers, and keeps a download that can resume', async () => {
+  const ofDeadWorker = (folder: string) => stagingPath(at(folder), `.${process.pid}.1`);
+  await put(join(ofDeadWorker('run'), 'ed25519'));
+  await put(ofDeadWorker('downloads'));
+  await utimes(await put(at('downloads/.staging-fedora-44-0123456789abcdef-old.qcow2')), 0, 0);
+  const kept = [
+    await put(ownStagingPath(at('downloads'))),
+    await put(at('downloads/.staging-debian-13-0123456789abcdef-new.qcow2')),
+  ];
+  await sweepScratchFiles(dataPaths(root));
+  expect(await readdir(at('run'))).toEqual([]);
+  expect((await readdir(at('downloads'))).map((name) => at(`downloads/${name}`)).sort()).toEqual(kept.sort());
 });
 
 const sweepOther = (properties: Record<string, string> = {}) =>

@@ -19,7 +19,12 @@ import { isWithin } from '../core/config/relative-paths.ts';
 import { isOn, isShared } from '../core/config/storage-config.ts';
 import type { StorageConfig } from '../core/driver.ts';
 import { contentFoldersOf } from '../core/registry.ts';
-import { hasMounts, holdsReplacedVolume } from '../sources/uploads/staging.ts';
+import {
+  hasMounts,
+  holdsReplacedVolume,
+  removeAbandonedStaging,
+  removeStaleStagingFiles,
+} from '../sources/uploads/staging.ts';
 import { removeWithSubvolumes } from '../tools/btrfs.ts';
 
 export interface LeftoverContext {
@@ -37,8 +42,19 @@ export async function sweepLeftovers(context: LeftoverContext): Promise<string[]
   for (const folder of [root, run, ...['firewall', 'qemu', 'lxc'].map((name) => join(run, name))])
     removed.push(...(await sweepTemporary(folder)));
   removed.push(...(await sweepStaged(run, context)));
+  await sweepScratchFiles(context.paths);
   const own = { type: 'dir', properties: { path: storage } };
   return [...removed, ...(await sweepContent(own, context, async () => true))];
+}
+
+/**
+ * Removes the scratch files of workers that have died. An undo cannot cover a file that outlasts a step of a launch,
+ * because each step ends by discarding the task's undos. A partial download is kept for a day, so that it can resume.
+ */
+export async function sweepScratchFiles({ root, run }: LeftoverContext['paths']): Promise<void> {
+  const downloads = join(root, 'downloads');
+  for (const folder of [run, downloads]) await removeAbandonedStaging(folder);
+  await removeStaleStagingFiles(downloads).catch(() => {});
 }
 
 /**

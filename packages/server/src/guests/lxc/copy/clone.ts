@@ -146,6 +146,6 @@ export async function resetIdentity(
   if (rootfs === undefined) return;
   const { log } = task;
   await withMounted({ services, vmid: newid, ids }, { rootfs }, task, (root) =>
-    runContainerSetup({ vmid: newid, root, ids, config, ...setup, log }),
+    runContainerSetup({ vmid: newid, root, ids, config, ...setup, scratchFolder: services.paths.run, log }),
   );
 }

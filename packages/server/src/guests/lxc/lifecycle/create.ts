@@ -204,6 +204,7 @@ async function populateVolumes(
       password,
       sshKeys,
       origin: 'new',
+      scratchFolder: owner.services.paths.run,
       log: (line) => context.log(line),
       onNoLogin: () => context.log(noLogin(vmid)),
     });

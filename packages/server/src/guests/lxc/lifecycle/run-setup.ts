@@ -22,6 +22,7 @@ export interface ContainerSetupRequest {
   readonly sshKeys?: string | undefined;
   /** Set if the container has just been created or cloned. */
   readonly origin?: SetUpOptions['origin'];
+  readonly scratchFolder?: string;
   readonly log: (line: AnyText) => void;
   readonly onNoLogin?: SetUpOptions['onNoLogin'];
 }
@@ -31,7 +32,7 @@ export interface ContainerSetupRequest {
  * guests/lxc/setup/setup.ts.
  */
 export async function runContainerSetup(options: ContainerSetupRequest): Promise<void> {
-  const { vmid, root, ids, config, password, sshKeys, origin, log, onNoLogin } = options;
+  const { vmid, root, ids, config, password, sshKeys, origin, scratchFolder, log, onNoLogin } = options;
   const nets = lxcNetKeys.flatMap((key) => {
     const text = config[key];
     if (text === undefined) return [];
@@ -50,7 +51,7 @@ export async function runContainerSetup(options: ContainerSetupRequest): Promise
       root,
       ids,
       config: setup,
-      ...omitUndefined({ password, sshKeys, origin, onNoLogin }),
+      ...omitUndefined({ password, sshKeys, origin, scratchFolder, onNoLogin }),
       log,
     });
   if (isApplication(config)) {

@@ -1,13 +1,14 @@
 /**
  * Sets root's password and SSH keys in a new container, and gives it a unique machine ID and its own keys.
  */
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { cryptPassword } from '../../../host/crypt-password.ts';
 import { run } from '../../../host/process/exec.ts';
+import { ownStagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { shortName } from './names.ts';
 import type { SetUpOptions } from './options.ts';
 import type { SetupFiles } from './setup-files.ts';
@@ -18,7 +19,7 @@ export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Prom
   if (options.sshKeys !== undefined) addSshKeys(files, options.sshKeys);
   if (!options.origin) return;
   clearMachineId(files);
-  await renewHostKeys(files, shortName(options.config));
+  await renewHostKeys(files, shortName(options.config), options.scratchFolder);
   await renewSnakeoilKey(files, shortName(options.config));
   if (options.origin === 'new' && !hasLogin(files)) options.onNoLogin?.();
 }
@@ -95,11 +96,12 @@ const newKeyTypes = ['ecdsa', 'ed25519'] as const;
  * Generates new SSH host keys. Keys shipped in a template are known to everyone who has the template, and
  * sshd does not start without any.
  */
-async function renewHostKeys(files: SetupFiles, name: string): Promise<void> {
+async function renewHostKeys(files: SetupFiles, name: string, scratchFolder = tmpdir()): Promise<void> {
   const present = keyTypes.filter((type) => files.has(keyPath(type)));
   const wanted = present.length > 0 || !files.has('/usr/sbin/sshd') ? present : newKeyTypes;
   if (wanted.length === 0) return;
-  const folder = await mkdtemp(join(tmpdir(), 'ryokan-host-keys-'));
+  const folder = ownStagingPath(scratchFolder);
+  await mkdir(folder, { mode: 0o700 });
   try {
     const keygens = wanted.map((type) =>
       run('/usr/bin/ssh-keygen', [

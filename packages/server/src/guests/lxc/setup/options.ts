@@ -14,6 +14,8 @@ export interface SetUpOptions {
   readonly sshKeys?: string;
   /** Set if the container has just been created from a template or copied, so that it gets its own identity. */
   readonly origin?: 'new' | 'clone';
+  /** Where new host keys are generated. The daemon removes what a killed worker leaves in the node's run folder. */
+  readonly scratchFolder?: string;
   readonly log: (line: AnyText) => void;
   /** Called for a new container whose root user has neither a password nor an SSH key. */
   readonly onNoLogin?: () => void;
