@@ -183,9 +183,7 @@ describe('starting a VM whose image cannot be opened', () => {
     const other = spawn('qemu-io', [image], { stdio: ['pipe', 'pipe', 'ignore'] });
     await new Promise((resolve) => other.stdout.once('data', resolve));
     expect(await startError()).toMatch(
-      new RegExp(
-        `scsi0: the image '${image}' is in use by process ${other.pid} \\(qemu-io .*\\)\\. Wait until`,
-      ),
+      new RegExp(`scsi0: the image '${image}' is in use by qemu-io \\(PID ${other.pid}\\)\\. Wait until`),
     );
     other.stdin.end('quit\n');
     await new Promise((resolve) => other.once('exit', resolve));

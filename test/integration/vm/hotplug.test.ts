@@ -147,7 +147,7 @@ test('allows only root to attach host files and devices as drives', async () => 
       'file of the node',
     );
     await node.cli('qm', 'create', '391', '--memory', '32', '--virtio0', loop);
-    await expect(node.cli('qm', 'start', '391')).rejects.toThrow(`'${loop}' is in use by process`);
+    await expect(node.cli('qm', 'start', '391')).rejects.toThrow(`'${loop}' is in use by VM 301`);
     await node.cli('qm', 'destroy', '391');
     await node.cli('qm', 'set', '301', '--delete', 'virtio5');
     await node.cli('qm', 'set', '301', '--ide2', 'local:iso/tiny.iso,media=cdrom');

@@ -1,13 +1,16 @@
 /** Errors that several storage drivers and tools report in the same words. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { holderNames } from '../deletion/local-holders.ts';
 
-export const imageInUseError = (cause: unknown): RyokanError =>
-  new RyokanError(
-    'state',
-    msg`[storage.imageInUse] the image is in use by a running guest or another program`,
-    { cause },
-  );
+/** `path` is the file or device of the image, if it has one on this node. */
+export async function imageInUseError(path: string | undefined, cause?: unknown): Promise<RyokanError> {
+  const holders = path === undefined ? '' : await holderNames(path);
+  const text = holders
+    ? msg`[storage.imageInUseBy] the image is in use by ${holders}. Stop that guest or program first`
+    : msg`[storage.imageInUse] the image is in use by a running guest or another program`;
+  return new RyokanError('state', text, { cause });
+}
 
 export function serverUnreachableError(
   { storage, server, port }: { readonly storage: string; readonly server: string; readonly port: number },

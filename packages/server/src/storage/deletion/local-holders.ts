@@ -4,10 +4,10 @@ import { realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { readDirOrEmpty } from '../../host/files.ts';
-import { readProc } from '../../host/process/procfs.ts';
+import { commandLine, readProc } from '../../host/process/procfs.ts';
 
 export interface Holder {
-  /** Such as `kvm (PID 4711)` or `/dev/loop3`. */
+  /** Such as `VM 100 (PID 4711)`, `qemu-img (PID 4712)` or `/dev/loop3`. */
   readonly name: string;
   /** Absent for a loop device. */
   readonly pid?: number;
@@ -40,6 +40,12 @@ export async function indexLocalHolders(): Promise<HolderSearch> {
   };
 }
 
+/** Names everything that has the path open, for an error message. Returns an empty string if nothing is found. */
+export async function holderNames(path: string): Promise<string> {
+  const holders = await (await indexLocalHolders())(path).catch(() => []);
+  return [...new Set(holders.map(({ name }) => name))].join(', ');
+}
+
 /** Names narrow the search first, because a `stat` of an unrelated file could hang on a dead mount. */
 async function refersTo({ target, link }: OpenFile, path: string, wanted: Stats): Promise<boolean> {
   if (wanted.isDirectory() && target.startsWith(`${path}/`)) return true;
@@ -63,12 +69,22 @@ function filesOf(pid: number): OpenFile[] {
     if (!target?.startsWith('/')) return [];
     // The mode of the link is that of the descriptor.
     const holder = () => ({
-      name: `${readProc(`${folder}/comm`)?.trim() ?? '?'} (PID ${pid})`,
+      name: `${processName(pid)} (PID ${pid})`,
       pid,
       isWriter: ((unlessGone(() => lstatSync(link).mode) ?? 0) & 0o200) !== 0,
     });
     return { target, link, holder };
   });
+}
+
+/** Recognizes a VM's QEMU by its `-name`, and the image server of its TPM by its socket. */
+function processName(pid: number): string {
+  const vmid = commandLine(pid)
+    .map(
+      (word) => /(?:,process=vm-(?=\d+(?:,|$))|^addr\.type=unix,.*\/(?=\d+\.tpm-nbd$))(\d+)/.exec(word)?.[1],
+    )
+    .find(Boolean);
+  return vmid === undefined ? (readProc(`/proc/${pid}/comm`)?.trim() ?? '?') : `VM ${vmid}`;
 }
 
 function loopFiles(): OpenFile[] {

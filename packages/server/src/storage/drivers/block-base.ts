@@ -352,7 +352,7 @@ class FlatDriver implements StorageDriver {
       clearOperationCache();
       return false;
     };
-    if (!(await waitUntil(isClosed, closing))) throw imageInUseError(undefined);
+    if (!(await waitUntil(isClosed, closing))) throw await imageInUseError(this.backend.path?.(file));
   }
 
   private async assertNoSnapshots(name: string, file: string): Promise<void> {

@@ -197,7 +197,7 @@ class CephPool implements FlatBackend {
     await this.unmapWithSnapshots(file);
     const snapshots = await this.allSnapshots(file);
     // `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed.
-    if (snapshots.length > 0 && (await this.isOpen(file))) throw imageInUseError(undefined);
+    if (snapshots.length > 0 && (await this.isOpen(file))) throw await imageInUseError(undefined);
     for (const { name: snapshot, protected: isProtected } of snapshots) {
       const name = `${this.nameOf(file)}@${snapshot}`;
       // An interrupted conversion or removal leaves the snapshot unprotected, and rbd would refuse to unprotect it.

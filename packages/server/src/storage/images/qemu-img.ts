@@ -42,13 +42,13 @@ async function qemuImg(args: readonly string[], options: RunOptions = {}): Promi
       throw new ExecError('qemu-img', result.code, result.stderr, 'could not complete the image');
     return result;
   } catch (error) {
-    throw error instanceof ExecError ? translateError(error) : error;
+    throw error instanceof ExecError ? await translateError(error) : error;
   }
 }
 
-function translateError(error: ExecError): unknown {
+async function translateError(error: ExecError): Promise<unknown> {
   if (/Failed to get .* lock/i.test(error.stderr)) {
-    return imageInUseError(error);
+    return imageInUseError(/using the image \[(.+)\]\?/.exec(error.stderr)?.[1], error);
   }
   if (/No space left on device/i.test(error.stderr)) {
     return new RyokanError(

@@ -156,11 +156,11 @@ export class CephClient {
     try {
       return await runTool(program, [...this.access, ...args], { ...limitFor(args), okCodes });
     } catch (error) {
-      throw error instanceof ExecError ? this.translateError(error) : error;
+      throw error instanceof ExecError ? await this.translateError(error) : error;
     }
   }
 
-  private translateError(error: ExecError): unknown {
+  private async translateError(error: ExecError): Promise<unknown> {
     if (error instanceof ExecTimeoutError) {
       return new RyokanError(
         'state',
@@ -170,7 +170,7 @@ export class CephClient {
     }
     if (authenticationFailure.test(error.stderr)) return this.authenticationError();
     if (/has watchers|image still has|is busy|resource busy/i.test(error.stderr)) {
-      return imageInUseError(error);
+      return imageInUseError(undefined, error);
     }
     return error;
   }

@@ -80,7 +80,7 @@ export async function lvm(command: Tool, args: readonly string[]): Promise<strin
     if (isReport) return await cachedInOperation([command, ...args].join(' '), work);
     return await work().finally(clearOperationCache);
   } catch (error) {
-    throw error instanceof ExecError ? translateError(error) : error;
+    throw error instanceof ExecError ? await translateError(error) : error;
   }
 }
 
@@ -101,7 +101,7 @@ async function namesPartialGroup(args: readonly string[], skipped: readonly stri
 
 const groupNotFound = /Volume group (?:name )?"([^"]+)" (?:not found|has invalid characters)/;
 
-function translateError(error: ExecError): unknown {
+async function translateError(error: ExecError): Promise<unknown> {
   const { stderr } = error;
   const group = groupNotFound.exec(stderr)?.[1];
   if (group !== undefined) {
@@ -120,7 +120,8 @@ function translateError(error: ExecError): unknown {
     );
   }
   if (/in use|is used by another device/i.test(stderr)) {
-    return imageInUseError(error);
+    const volume = /Logical volume (\S+\/\S+) /.exec(stderr)?.[1];
+    return imageInUseError(volume && `/dev/${volume}`, error);
   }
   if (/insufficient free space|insufficient suitable/i.test(stderr)) {
     return new RyokanError(

@@ -22,7 +22,7 @@ export async function zfs(
     if (args[0] === 'list') return await cachedInOperation([program, ...args].join(' '), work);
     return await work().finally(clearOperationCache);
   } catch (error) {
-    throw error instanceof ExecError ? translateError(error) : error;
+    throw error instanceof ExecError ? await translateError(error) : error;
   }
 }
 
@@ -32,7 +32,7 @@ export function failedWith(error: unknown, pattern: RegExp): boolean {
   return cause instanceof ExecError && pattern.test(cause.stderr);
 }
 
-function translateError(error: ExecError): unknown {
+async function translateError(error: ExecError): Promise<unknown> {
   const { stderr } = error;
   const missing = /cannot open '([^']+)': (?:dataset does not exist|no such pool)/.exec(stderr)?.[1];
   if (missing !== undefined) {
@@ -43,7 +43,8 @@ function translateError(error: ExecError): unknown {
     );
   }
   if (/is busy/i.test(stderr)) {
-    return imageInUseError(error);
+    const dataset = /'([^']+)': dataset is busy/.exec(stderr)?.[1];
+    return imageInUseError(dataset && `/dev/zvol/${dataset}`, error);
   }
   if (/out of space|no space left/i.test(stderr)) {
     return new RyokanError('no-space', msg`[storage.fullWith] the storage is full: ${stderr.trim()}`, {

@@ -1,11 +1,11 @@
 /** Translates QEMU start failures into actionable messages that refer to the VM config. */
 
-import { readdirSync, readlinkSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { readTail } from '../../../host/line-file.ts';
 import type { DataPaths } from '../../../host/paths.ts';
-import { commandLine } from '../../../host/process/procfs.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
+import { holderNames } from '../../../storage/deletion/local-holders.ts';
 import { withoutArgsValues } from '../args-secrets.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { qemuLogTail } from './process.ts';
@@ -20,14 +20,17 @@ interface Subject {
 
 interface Explanation {
   readonly pattern: RegExp;
-  readonly text: (subject: Subject, match: RegExpExecArray) => Text;
+  readonly text: (subject: Subject, match: RegExpExecArray) => Text | Promise<Text>;
 }
 
 const explanations: readonly Explanation[] = [
   {
     pattern: /Failed to get (?:shared )?"[\w ]+" lock/,
-    text: ({ key, path }) =>
-      msg`[qemu.imageInUse] ${key}the image '${path}' is in use by ${processesUsing(path)}. Wait until it has finished, or stop it`,
+    async text({ key, path }) {
+      const holders =
+        (await holderNames(path)) || msg`[qemu.otherProcess] another process, possibly on another node`;
+      return msg`[qemu.imageInUse] ${key}the image '${path}' is in use by ${holders}. Wait until it has finished, or stop it`;
+    },
   },
   {
     pattern: /Could not open '(.+?)': Permission denied/,
@@ -60,12 +63,12 @@ const explanations: readonly Explanation[] = [
  * Explains a failed start from the QEMU log after byte offset `from`. Returns advice for a known problem,
  * otherwise the last log lines, or an empty string if nothing was logged.
  */
-export function startFailure(
+export async function startFailure(
   paths: DataPaths,
   vmid: number,
   from: number,
   args: string | undefined,
-): AnyText {
+): Promise<AnyText> {
   const rawTail = qemuLogTail(paths, vmid, from);
   const logTail = withoutArgsValues(rawTail, args);
   // An explanation would repeat the path.
@@ -75,7 +78,7 @@ export function startFailure(
   for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split(/\n(?!Is another process using)/)) {
     for (const { pattern, text } of explanations) {
       const match = pattern.exec(line);
-      if (match) return msg`[qemu.explained] ${text(subjectOf(line), match)} (${logTail})`;
+      if (match) return msg`[qemu.explained] ${await text(subjectOf(line), match)} (${logTail})`;
     }
   }
   return logTail;
@@ -89,25 +92,6 @@ export function subjectOf(line: string): Subject {
     key: key === undefined ? '' : `${key}: `,
     path: path === undefined ? (/using the image \[(.+)\]\?/.exec(line)?.[1] ?? '') : JSON.parse(`"${path}"`),
   };
-}
-
-/** Describes the processes that have the file open. */
-function processesUsing(path: string): AnyText {
-  const found = readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name) && hasOpen(name, path))
-    .map((pid) => `process ${pid} (${commandLine(Number(pid)).join(' ').slice(0, 80)})`);
-  return found.length > 0
-    ? found.join(', ')
-    : msg`[qemu.otherProcess] another process, possibly on another node`;
-}
-
-function hasOpen(pid: string, path: string): boolean {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === path);
-  } catch {
-    // The process exited or closed a file during the scan.
-    return false;
-  }
 }
 
 function ownerOf(path: string): AnyText {

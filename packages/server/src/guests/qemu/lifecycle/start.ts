@@ -327,7 +327,7 @@ async function waitForQmp(
   vmid: number,
   { exited }: ConfinedProcess,
   { timeout, ...waiting }: QmpWaiting & { readonly timeout: number },
-  explainFailure: () => AnyText,
+  explainFailure: () => Promise<AnyText>,
   context: ChangeContext,
 ): Promise<QmpClient> {
   const beginMs = performance.now();
@@ -346,7 +346,7 @@ async function waitForQmp(
   } catch (cause) {
     // The socket may close slightly before the process exit is reported.
     await waitUntil(() => exited.aborted, { intervalMs: 20, timeoutMs: 300 });
-    const details = explainFailure();
+    const details = await explainFailure();
     const reason = exited.aborted
       ? msg`[qemu.endedAtOnce] QEMU exited immediately`
       : msg`[qemu.noAnswerAtStart] QEMU did not respond within ${timeout / 1000} s`;

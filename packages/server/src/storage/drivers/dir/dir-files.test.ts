@@ -201,22 +201,24 @@ describe('files of a dir storage', () => {
     expect(await readdir(path)).not.toContain('missing');
   });
 
-  it('reports that an image is in use while a guest has it open', async () => {
+  it('names the VM that has an image open', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
-    // While it runs, qemu-io holds the same locks as a running guest.
     const controller = new AbortController();
-    const guest = run('qemu-io', ['-f', 'qcow2', '-c', 'sleep 20000', driver.path(image)], {
+    const args = '-S -m 32 -nodefaults -display none -name web,process=vm-100 -drive'.split(' ');
+    const guest = run('qemu-system-x86_64', [...args, `if=virtio,format=qcow2,file=${driver.path(image)}`], {
       signal: controller.signal,
     }).catch(() => undefined);
     try {
       await expect
-        .poll(() =>
-          driver.snapshotCreate(image, `s${Date.now()}`).then(
-            () => 'free',
-            (e: Error) => e.message,
-          ),
+        .poll(
+          () =>
+            driver.snapshotCreate(image, `s${Date.now()}`).then(
+              () => 'free',
+              (e: Error) => e.message,
+            ),
+          { timeout: 30_000 },
         )
-        .toBe('the image is in use by a running guest or another program');
+        .toMatch(/^the image is in use by VM 100 \(PID \d+\)\. Stop/);
       await expect(driver.resize(image, 2 * MiB)).rejects.toMatchObject({ code: 'state' });
       expect((await driver.info(image)).size).toBe(MiB);
       expect(Array.isArray(await driver.snapshotList(image))).toBe(true);

@@ -183,7 +183,7 @@ export class VolumeGroup implements FlatBackend {
     // udev briefly opens a device after a writer has closed it.
     await waitForUdev();
     clearOperationCache();
-    if (await this.isOpen(...files)) throw imageInUseError(undefined);
+    for (const file of files) if (await this.isOpen(file)) throw await imageInUseError(this.path(file));
   }
 
   async isOpen(...files: readonly string[]): Promise<boolean> {

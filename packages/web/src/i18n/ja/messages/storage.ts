@@ -78,6 +78,7 @@ export const storage = {
   'storage.imageFormat': 'ストレージ「{0}」では、形式「{2}」でこの操作はできません (対応: {3})。',
   'storage.imageFull': '「{0}」のストレージがいっぱいです。',
   'storage.imageInUse': 'イメージは、実行中のゲストかほかのプログラムが使用中です。',
+  'storage.imageInUseBy': 'イメージは {0} が使用中です。先にそのゲストまたはプログラムを停止してください。',
   'storage.imported': '「{0}」をインポートしました',
   'storage.impossibleSize': 'ディスクのサイズ {0} は大きすぎます。',
   'storage.invalidUrl': '「{0}」は正しい URL ではありません。',
