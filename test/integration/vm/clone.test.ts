@@ -143,6 +143,26 @@ test('moves a disk without being throttled by its I/O limits, and keeps the limi
   await admin.run('DELETE', qemu(303));
 });
 
+test('a clone names the move that it waits for, and the cancelled move prints no undo names', async () => {
+  await admin.run('POST', `${node.path}/qemu`, { vmid: 304, memory: 32, scsi0: 'local:0.0625' });
+  const path = pathOf((await config(304)).scsi0);
+  await run('qemu-io', ['-f', formatOf(path), '-c', 'write -q -P 7 0 48M', path]);
+  const taskPath = (upid: unknown) => `${node.path}/tasks/${encodeURIComponent(String(upid))}`;
+  const logOf = async (upid: unknown) =>
+    (await admin.get<{ t: string }[]>(`${taskPath(upid)}/log`)).map(({ t }) => t).join('\n');
+  const slowly = { disk: 'scsi0', storage: 'local', format: 'raw', bwlimit: 256 };
+  const move = await admin.call('POST', qemu(304, '/move_disk'), slowly);
+  await expect.poll(() => logOf(move), { timeout: 60_000 }).toContain('vm-304-disk-1');
+  const clone = await admin.call('POST', qemu(304, '/clone'), { newid: 305 });
+  await expect
+    .poll(() => logOf(clone), { timeout: 60_000 })
+    .toContain(`waiting for another task on this guest: ${move}`);
+  await admin.call('DELETE', taskPath(move));
+  for (const upid of [move, clone]) await admin.waitForTask(String(upid), 120);
+  expect(await logOf(move)).toContain('reverted temporary and unfinished changes');
+  expect(await logOf(move)).not.toMatch(/\b(?:copy|storage|volume)\.[a-z]/);
+});
+
 test('clones the disks and config of a snapshot to another storage and format', async () => {
   await node.addStorage({
     storage: 'second',
