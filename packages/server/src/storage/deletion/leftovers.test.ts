@@ -59,6 +59,7 @@ test('keeps files that belong to running tasks, users or snapshots', async () =>
 test('removes the scratch files of dead workers, and keeps a download that can resume', async () => {
   const ofDeadWorker = (folder: string) => stagingPath(at(folder), `.${process.pid}.1`);
   await put(join(ofDeadWorker('run'), 'ed25519'));
+  await put(`${ofDeadWorker('run')}.gz`);
   await put(ofDeadWorker('downloads'));
   await utimes(await put(at('downloads/.staging-fedora-44-0123456789abcdef-old.qcow2')), 0, 0);
   const kept = [

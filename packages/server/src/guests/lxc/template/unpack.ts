@@ -21,7 +21,7 @@ import { LostAttributes } from '../../../storage/copy/files/tar/lost-attributes.
 import { allAttributeOptions, extractOptions } from '../../../storage/copy/files/tar/options.ts';
 import type { SpaceReservations } from '../../../storage/core/space-reservations.ts';
 import { defaultMaxEntries, type ImageInfo, withImage } from '../../../storage/sources/oci/image.ts';
-import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
+import { ownStagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { type DeferredFile, fillDeferredFiles } from './deferred-files.ts';
 import { fileListName, writeImageFiles } from './image-files.ts';
@@ -119,7 +119,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
   await initRootDirectory(root, ids);
   const unpackStream = (content: AsyncIterable<Buffer>, compression?: Compression) =>
     withStreamPipe(
-      stagingPath(options.scratch ?? dirname(archive)),
+      ownStagingPath(options.scratch ?? dirname(archive)),
       options.pace ? paced(content, options.pace) : content,
       (file) => unpackTree(name, file, compression, options),
     );
@@ -197,7 +197,7 @@ async function unpackImage(name: string, options: UnpackOptions): Promise<Unpack
     const tree = await readTree({ maxEntries, verifies: true });
     const content = tree.toTar(ids, (fraction) => onProgress?.(0.3 + fraction * 0.7));
     await withStreamPipe(
-      stagingPath(scratch),
+      ownStagingPath(scratch),
       options.pace ? paced(content, options.pace) : content,
       (file) => unpackTree(name, file, undefined, options),
     );
@@ -233,7 +233,7 @@ async function unpackTree(
   const checksEnd = isBackup === true && !options.content;
   let endsWithZeros = false;
   const names = {
-    path: stagingPath(options.scratch ?? dirname(options.archive)),
+    path: ownStagingPath(options.scratch ?? dirname(options.archive)),
     intervalMs: countIntervalMs,
     onLine(line: string) {
       const marker = markerLine.exec(line)?.[1];

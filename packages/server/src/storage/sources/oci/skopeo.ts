@@ -12,7 +12,7 @@ import { proxySocket, withEgressProxy } from '../../../host/net/egress-proxy.ts'
 import type { DataPaths } from '../../../host/paths.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../../host/process/exec.ts';
 import { nodeMounts, type Sandbox, sandboxed, sandboxNode } from '../../../host/process/sandbox.ts';
-import { stagingPath } from '../uploads/staging.ts';
+import { ownStagingPath } from '../uploads/staging.ts';
 import {
   basicCredentials,
   connectionTo,
@@ -90,7 +90,7 @@ async function withConnectionFiles<T>(
   work: (read: Sandbox['read'], stdin: number | undefined) => Promise<T>,
 ): Promise<T> {
   if (!login && !ca) return work({}, undefined);
-  const folder = stagingPath(parent);
+  const folder = ownStagingPath(parent);
   await mkdir(folder, { mode: 0o700 });
   try {
     if (ca) await writeFile(join(folder, 'ca.crt'), ca);

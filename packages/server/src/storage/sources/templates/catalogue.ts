@@ -15,7 +15,7 @@ import type { DataPaths } from '../../../host/paths.ts';
 import { defineStateFile } from '../../../host/records/state-file.ts';
 import { download, withoutPassword } from '../uploads/download.ts';
 import { checkSignature } from '../uploads/signature.ts';
-import { stagingPath } from '../uploads/staging.ts';
+import { ownStagingPath } from '../uploads/staging.ts';
 import { unpack } from '../uploads/unpack.ts';
 import { defaultTemplates, type TemplateSource } from './defaults.ts';
 import { type OfferedTemplate, parseIndex } from './index-format.ts';
@@ -126,7 +126,7 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
     );
   }
   // Avoid the spool directory, which belongs to the gateway user and is not accessible from a sandbox.
-  const index = stagingPath(services.paths.run);
+  const index = ownStagingPath(services.paths.run);
   const [compressed, signature] = [`${index}.gz`, `${index}.asc`];
   const proxy = datacenterOption(services.store, 'http_proxy');
   const limits = { idleTimeoutMs, proxy, ...(signal ? { signal } : {}) };

@@ -5,7 +5,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { findChecksum } from '../uploads/checksum-list.ts';
 import { download } from '../uploads/download.ts';
-import { stagingPath } from '../uploads/staging.ts';
+import { ownStagingPath } from '../uploads/staging.ts';
 
 export const imageServer = 'https://images.linuxcontainers.org';
 
@@ -26,7 +26,7 @@ export async function currentImage(
   proxy?: string,
 ): Promise<{ readonly url: string; readonly sha256: string }> {
   const read = async (url: string) => {
-    const target = stagingPath(scratch);
+    const target = ownStagingPath(scratch);
     try {
       await download(url, { target, maxBytes: maxListBytes, signal, proxy });
       return decodeText(await readFile(target));

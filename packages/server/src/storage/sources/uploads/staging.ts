@@ -28,14 +28,14 @@ export function stagingPath(folder: string, ending = ''): string {
   return join(folder, `${stagingPrefix}${randomBytes(8).toString('hex')}${ending}`);
 }
 
-/** Like `stagingPath`, for a directory on a local file system that no other process takes over. */
+/** Like `stagingPath`, for a file or directory on a local file system that no other process takes over. */
 export const ownStagingPath = (folder: string): string =>
   stagingPath(folder, `.${process.pid}.${processStat(process.pid)?.startTime ?? 0}`);
 
-/** Removes the directories named by `ownStagingPath` whose process has exited. */
+/** Removes the paths from `ownStagingPath` whose process has exited, including those with an added extension. */
 export async function removeAbandonedStaging(folder: string): Promise<void> {
   for (const name of await readdir(folder).catch(() => [])) {
-    const [, pid, startTime] = /^\.staging-[0-9a-f]{16}\.(\d+)\.(\d+)$/.exec(name) ?? [];
+    const [, pid, startTime] = /^\.staging-[0-9a-f]{16}\.(\d+)\.(\d+)(?:\.[a-z]+)?$/.exec(name) ?? [];
     // Another process may be removing the same directory.
     if (pid !== undefined && !isAlive(Number(pid), Number(startTime)))
       await removeWithSubvolumes(join(folder, name)).catch(() => {});
