@@ -1,7 +1,6 @@
 /** Implements `ryokan down`, which stops the node. Guests keep running unless --guests is given. */
 import { messageOf } from '@ryokan/api/errors.ts';
-import { stopUnusedLxcfs } from '@ryokan/server/guests/lxc/lxcfs.ts';
-import { runningVmids } from '@ryokan/server/guests/running.ts';
+import { runningVmids, stopSharedHelpers } from '@ryokan/server/guests/running.ts';
 import { noteOtherServiceNode, stopNode } from '../node-service.ts';
 import { assertGuestsVisible, pathsOf, runningDaemon } from '../node-settings.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
@@ -39,8 +38,8 @@ export async function down(args: string[]): Promise<number> {
   }
   if (await stopNode(paths)) printLine(`the node at ${paths.root} is down`);
   else printLine(`no node runs at ${paths.root}`);
-  await stopUnusedLxcfs(paths).catch((error: unknown) =>
-    note(`warning: lxcfs could not be stopped: ${messageOf(error)}`),
+  await stopSharedHelpers(paths).catch((error: unknown) =>
+    note(`warning: a helper of the guests could not be stopped: ${messageOf(error)}`),
   );
   const guests = runningVmids(paths);
   if (guests.length > 0) {

@@ -24,3 +24,8 @@ export async function requestShutdownOfAll(
   );
   await Promise.all(requests);
 }
+
+/** Stops the helpers that all guests of a type share, such as lxcfs, unless a guest is using them. */
+export async function stopSharedHelpers(paths: DataPaths): Promise<void> {
+  for (const { lifecycle } of Object.values(guestDrivers)) await lifecycle.stopSharedHelpers?.(paths);
+}

@@ -321,6 +321,8 @@ export interface GuestRuntime {
    * daemon nor the config store.
    */
   requestShutdown(paths: DataPaths, vmid: number): Promise<void>;
+  /** Stops the processes that the node has started for all guests of this type, unless a guest is using them. */
+  stopSharedHelpers?(paths: DataPaths): Promise<void>;
   /** Returns the path of the file that records which hook script to run when the guest exits. */
   stopHookFile(paths: DataPaths, vmid: number): string;
   /** Releases the runtime resources of a guest that has exited. Idempotent. */

@@ -14,6 +14,7 @@ import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecy
 import { containerRuntime } from './lifecycle/runtime.ts';
 import { connectToContainer } from './lifecycle/service-port.ts';
 import { assertContainerStartable, startContainer } from './lifecycle/start.ts';
+import { stopUnusedLxcfs } from './lxcfs.ts';
 import { containerPermissions } from './permissions.ts';
 import { containerSnapshots } from './snapshot/operations.ts';
 import { containerUndos } from './undos.ts';
@@ -28,6 +29,7 @@ export const lxcDriver: GuestDriver = {
   cloning: containerCloning,
   lifecycle: {
     ...containerRuntime,
+    stopSharedHelpers: stopUnusedLxcfs,
     assertRunning: requireRunningContainer,
     assertStartable: assertContainerStartable,
     assertRemovable: assertContainerRemovable,
