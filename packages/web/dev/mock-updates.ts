@@ -42,6 +42,7 @@ const planned = {
 
 export const updateRoutes: readonly Route[] = [
   ['GET /nodes/[^/]+/apt/update', () => ok(updates)],
+  ['GET /nodes/[^/]+/apt/last-check', () => ok({})],
   [
     'GET /nodes/[^/]+/apt/status',
     () =>

@@ -51,6 +51,22 @@ export const nodeAptUpdates = defineMethod({
   },
 });
 
+export const nodeAptLastCheck = defineMethod({
+  id: 'nodes.apt.last-check',
+  verb: 'GET',
+  path: '/nodes/{node}/apt/last-check',
+  extension: true,
+  description:
+    'Returns the updates that the last check found, without waiting for apt. They may be outdated. The result has no fields before the first check.',
+  params: nodeOnly,
+  returns: Type.Object({
+    time: Optional(Type.Integer({ renderer: 'timestamp', description: 'Time of the check.' })),
+    updates: Optional(Type.Array(Type.Object(packageFields))),
+  }),
+  permission: modifies,
+  proxyTo: 'node',
+});
+
 export const nodeAptVersions = defineMethod({
   id: 'nodes.apt.versions',
   verb: 'GET',

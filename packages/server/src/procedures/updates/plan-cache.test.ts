@@ -2,7 +2,7 @@ import { utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { dataPaths } from '../../host/paths.ts';
-import { PlanCache, type UpgradePlan } from './plan-cache.ts';
+import { PlanCache, readLastCheck, type UpgradePlan } from './plan-cache.ts';
 import { folderWith } from './testing/folder-testbed.ts';
 
 afterEach(() => vi.useRealTimers());
@@ -53,4 +53,14 @@ it('reports the failure of apt instead of an old plan once a refresh has failed'
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * 3600_000 });
   await cache.get(paths);
   await vi.waitFor(() => expect(cache.get(paths)).rejects.toThrow('broken'));
+});
+
+it('returns the last check after the packages have changed', async () => {
+  const { root, paths } = await machineWithStoredPlan();
+  utimesSync(join(root, 'var/lib/dpkg/status'), 1, 1);
+  expect(readLastCheck(paths)).toEqual({ time: expect.any(Number), updates: [] });
+});
+
+it('returns no list instead of an empty one before the first check', () => {
+  expect(readLastCheck(dataPaths(folderWith({})))).toEqual({});
 });

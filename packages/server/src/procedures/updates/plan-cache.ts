@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { nodeAptUpdates } from '@ryokan/api/methods/node/packages.ts';
+import type { nodeAptLastCheck, nodeAptUpdates } from '@ryokan/api/methods/node/packages.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { readDirOrEmpty } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
@@ -39,6 +39,12 @@ const planFile = defineStateFile<CachedPlan, DataPaths>({
   }),
   onDamage: 'reset',
 });
+
+/** Returns the stored updates even if apt's files have changed since, so a caller must present them as outdated. */
+export function readLastCheck(paths: DataPaths): ResultOf<typeof nodeAptLastCheck> {
+  const plan = planFile.read(paths);
+  return plan ? { time: Math.floor(plan.timeMs / 1000), updates: [...plan.updates] } : {};
+}
 
 /** apt can be configured to read other files than those of `inputsKey`, so a plan is also refreshed by age. */
 const refreshAfterMs = 3600_000;

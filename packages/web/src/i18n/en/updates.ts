@@ -60,6 +60,8 @@ export const updates = {
   'updates.keep.fallback': 'Kept: fallback',
   'updates.keep.pinned': 'Kept: on hold or selected in GRUB',
   'updates.keep.required': 'Kept: another package needs it',
+  'updates.checking': 'Checking for updates…',
+  'updates.lastCheck': 'Result of the previous check:',
   'updates.installing': 'Updates are being installed',
   'updates.removes': 'Remove these packages: {{packages}}',
   'updates.none': 'No updates available',

@@ -61,6 +61,8 @@ export const updates = {
   'updates.keep.fallback': '保持: 予備',
   'updates.keep.pinned': '保持: 保留中、または GRUB で指定',
   'updates.keep.required': '保持: ほかのパッケージが依存',
+  'updates.checking': 'アップデートを確認しています…',
+  'updates.lastCheck': '前回の確認結果:',
   'updates.installing': 'アップデートをインストールしています',
   'updates.removes': '次のパッケージを削除する: {{packages}}',
   'updates.none': '利用可能なアップデートはありません',

@@ -15,6 +15,7 @@ import {
   nodeAptCleanup,
   nodeAptCleanupPlan,
   nodeAptIndex,
+  nodeAptLastCheck,
   nodeAptReadiness,
   nodeAptRefresh,
   nodeAptRetryKernel,
@@ -46,6 +47,7 @@ import { AptHistory } from '../../../procedures/updates/history.ts';
 import { assertNotInstalling, installUpdates, isInstalling } from '../../../procedures/updates/install.ts';
 import { decideKernel } from '../../../procedures/updates/kernel-trial/trial.ts';
 import { machinePackages } from '../../../procedures/updates/packages.ts';
+import { readLastCheck } from '../../../procedures/updates/plan-cache.ts';
 import { readRefreshState, refreshLists } from '../../../procedures/updates/refresh.ts';
 import { Repositories } from '../../../procedures/updates/repositories.ts';
 import { readiness, updateStatus } from '../../../procedures/updates/status.ts';
@@ -92,6 +94,7 @@ export function packageHandlers(table: HandlerTable, services: Services): void {
       return NotifyStatus === undefined ? update : { ...update, NotifyStatus };
     });
   });
+  table.on(nodeAptLastCheck, () => readLastCheck(services.paths));
   table.on(nodeAptVersions, async () =>
     (await machinePackages.versions(services.paths)).map((row) =>
       row.Package === 'ryokan' ? { ...row, RunningKernel: release(), ManagerVersion: runningVersion } : row,

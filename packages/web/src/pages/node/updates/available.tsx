@@ -2,6 +2,7 @@ import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { nodeAptChangelog } from '@ryokan/api/methods/node/package-history.ts';
 import {
+  nodeAptLastCheck,
   nodeAptRefresh,
   nodeAptStatus,
   nodeAptUpdates,
@@ -21,6 +22,7 @@ import { Dialog } from '../../../components/dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useFields } from '../../../forms/core/use-fields.ts';
@@ -38,8 +40,10 @@ type Status = ResultOf<typeof nodeAptStatus>;
 export function Available({ node }: { node: string }) {
   const t = useT();
   const mayModify = useCan()(`/nodes/${node}`, 'Sys.Modify');
+  const answer = useCall(nodeAptStatus, { node });
+  if (!answer.data && !answer.error) return <Checking node={node} mayModify={mayModify} />;
   return (
-    <Loaded answer={useCall(nodeAptStatus, { node })}>
+    <Loaded answer={answer}>
       {(status) => (
         <div className="ry-updates">
           <Notices node={node} status={status} mayModify={mayModify} />
@@ -55,6 +59,34 @@ export function Available({ node }: { node: string }) {
         </div>
       )}
     </Loaded>
+  );
+}
+
+/** Is shown while apt works, which can take several seconds. An empty list is omitted, because it may no longer be true. */
+function Checking({ node, mayModify }: { node: string; mayModify: boolean }) {
+  const t = useT();
+  const { data, error } = useCall(nodeAptLastCheck, { node }, { enabled: mayModify });
+  if (mayModify && !data && !error) return <Loading />;
+  const { time, updates = [] } = data ?? {};
+  return (
+    <div className="ry-updates">
+      <div className="ry-updates-notices">
+        <Alert isInline variant="info" title={t('updates.checking')} />
+      </div>
+      {time !== undefined && updates.length > 0 ? (
+        <div className="ry-updates-table">
+          <DataTable<Update>
+            {...tableOf(t, updates)}
+            empty={null}
+            actions={
+              <span>
+                {t('updates.lastCheck')} <Time at={time} />
+              </span>
+            }
+          />
+        </div>
+      ) : null}
+    </div>
   );
 }
 
@@ -109,6 +141,15 @@ const columnsOf = (t: Translate): Column<Update>[] => [
   { key: 'title', title: t('word.description'), width: '30%', wide: true, render: (row) => row.Title },
 ];
 
+const tableOf = (t: Translate, rows: Update[]) => ({
+  label: t('tab.updates'),
+  rows,
+  rowKey: (row: Update) => `${row.Package}:${row.Arch}`,
+  filterBy: (row: Update) => [row.Package, row.Title],
+  initialSort: { key: 'origin' },
+  columns: columnsOf(t),
+});
+
 function UpdateTable({ node, status }: { node: string; status: Status }) {
   const t = useT();
   const isBusy = useUpdateTasks(node) || status.installing === 1;
@@ -123,12 +164,7 @@ function UpdateTable({ node, status }: { node: string; status: Status }) {
       <Loaded answer={useCall(nodeAptUpdates, { node })}>
         {(rows) => (
           <DataTable<Update>
-            label={t('tab.updates')}
-            rows={rows}
-            rowKey={(row) => `${row.Package}:${row.Arch}`}
-            filterBy={(row) => [row.Package, row.Title]}
-            initialSort={{ key: 'origin' }}
-            columns={columnsOf(t)}
+            {...tableOf(t, rows)}
             menu={{
               nameOf: (row) => row.Package,
               entries: (row) => [
