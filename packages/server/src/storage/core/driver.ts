@@ -315,6 +315,8 @@ export interface StorageDriver {
   list(filter?: ListFilter): Promise<VolumeInfo[]>;
   /** Returns the details of a volume. Rejects with RyokanError 'not-found' if it does not exist. */
   info(name: string): Promise<VolumeInfo>;
+  /** Rejects like `info`. For drivers that need a program to find a volume's size, but none to find the volume. */
+  assertExists?(name: string): Promise<void>;
   /** Creates an image and returns its name. Rejects with 'no-space', 'exists' or 'unsupported'. */
   allocate(request: AllocateRequest): Promise<string>;
   /**

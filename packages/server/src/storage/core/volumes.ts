@@ -155,6 +155,10 @@ class CheckedDriver implements StorageDriver {
     return this.driver.info(name);
   }
 
+  async assertExists(name: string): Promise<void> {
+    await (this.driver.assertExists?.(name) ?? this.driver.info(name));
+  }
+
   async allocate(request: AllocateRequest): Promise<string> {
     const { format, name, vmid } = request;
     this.assertFormatSupported('images', format, this.capabilities.imageFormats);

@@ -14,12 +14,15 @@ import { type ManagerContext, resolveVolume } from './context.ts';
 export async function path(manager: ManagerContext, volid: string): Promise<string> {
   const { driver, name } = await resolveVolume(manager, volid);
   const path = driver.path(name);
-  const info = await driver.info(name).catch((error: unknown) => {
+  try {
+    await (driver.assertExists?.(name) ?? driver.info(name));
+  } catch (error) {
     // A missing volume is not an error here, and its path is still returned. A volume that resolves outside
     // the storage is rejected.
-    if (!(error instanceof RyokanError) || error.code !== 'not-found') throw error;
-  });
-  if (info) await driver.prepare?.(name);
+    if (error instanceof RyokanError && error.code === 'not-found') return path;
+    throw error;
+  }
+  await driver.prepare?.(name);
   return path;
 }
 

@@ -33,7 +33,7 @@ import type {
 import { withVolumeRules } from '../../core/volumes.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
 import type { Preallocation } from '../../images/qemu-img.ts';
-import { isBtrfs } from '../../tools/btrfs.ts';
+import { isBtrfs, isSubvolume } from '../../tools/btrfs.ts';
 import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
 import { chownToGuestUser, openFoldersToGuestUser } from '../dir/dir-files.ts';
 import { DirLayout } from '../dir/dir-layout.ts';
@@ -125,6 +125,11 @@ class BtrfsDriver implements StorageDriver {
       await this.fileSystem.assertPresent();
       throw error;
     });
+  }
+
+  async assertExists(name: string): Promise<void> {
+    const image = this.locate(name);
+    if (image?.format !== 'subvol' || !(await isSubvolume(image.subvolume))) await this.info(name);
   }
 
   async allocate(request: AllocateRequest): Promise<string> {

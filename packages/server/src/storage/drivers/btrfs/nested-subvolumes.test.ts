@@ -79,3 +79,12 @@ describe.each([
     await operation();
   });
 });
+
+it('finds a subvolume without running btrfs', async () => {
+  await writeFile(join(root, 'btrfs'), '#!/bin/sh\nexit 2\n');
+  await expect(driver.info(volume)).rejects.toThrow('btrfs');
+  await driver.assertExists?.(volume);
+  await expect(driver.assertExists?.('100/subvol-100-disk-9.subvol')).rejects.toMatchObject({
+    code: 'not-found',
+  });
+});
