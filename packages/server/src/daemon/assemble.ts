@@ -181,6 +181,7 @@ function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub):
     logFolder: paths.taskLogs,
     socket: paths.workerSocket,
     workerCommand: [process.execPath, ...workerFlags, installedPath('worker.js'), dataDir],
+    codeCache: join(paths.run, 'code-cache'),
     undos,
     log,
     afterWorkerDeath: () => sweepScratchFiles(paths),

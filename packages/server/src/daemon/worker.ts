@@ -6,6 +6,7 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { flushCompileCache } from 'node:module';
 import { connect, type Socket } from 'node:net';
 import { withAction } from '../config-store/action.ts';
 import { warmUpVmStart } from '../guests/qemu/lifecycle/warm-up.ts';
@@ -87,6 +88,8 @@ class TaskWorker {
         this.core.services.log.warn({ err: error }, 'the rehearsal of a start failed'),
       );
     }
+    // Node.js would write the cache only on exit, and keep it in memory until then.
+    flushCompileCache();
     compactHeapWhenIdle(() => this.jobs.size === 0);
   }
 

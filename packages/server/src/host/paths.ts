@@ -42,6 +42,7 @@
  *     log/                    daemon.log (with --detach), access/, audit/, tasks/, qemu/<vmid>.log, lxc/<vmid>.log
  *     run/                    daemon.sock, gateway.sock, worker.sock
  *       daemon.pid            prevents a second daemon from using this directory
+ *       code-cache/           compiled code of the workers; emptied at each start
  *       control-group         name of the parent cgroup of this node's guests
  *       no-quorum             exists while the cluster has no quorum
  *       refused-edits.json    edits of /etc/pve that were refused, for the health check

@@ -34,6 +34,7 @@ export interface TaskManagerOptions {
   readonly workerCommand: readonly string[];
   /** See `WorkerPoolOptions`. */
   readonly workerTimeoutMs?: number;
+  readonly codeCache?: string;
   readonly undos: UndoTable;
   readonly log: Logger;
   /** Called when a task starts, ends or reports progress. */
@@ -82,6 +83,7 @@ export class TaskManager implements Tasks {
     this.pool = new WorkerPool({
       socket: options.socket,
       command: options.workerCommand,
+      codeCache: options.codeCache,
       log: options.log,
       ...(options.workerTimeoutMs === undefined ? {} : { workerTimeoutMs: options.workerTimeoutMs }),
       onMessage: (message) => this.receive(message),

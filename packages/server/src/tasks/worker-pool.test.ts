@@ -1,5 +1,13 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -51,6 +59,7 @@ async function open(
   pool = new WorkerPool({
     socket,
     command: [program, script, socket],
+    codeCache: join(folder, 'code-cache'),
     log: pino({ level: 'silent' }),
     workerTimeoutMs,
     spareDelayMs,
@@ -68,6 +77,16 @@ test('serves many concurrent requests with a separate worker each', async () => 
   expect(new Set(workers.map((taken: Worker) => taken.pid)).size).toBe(8);
   for (const worker of workers) worker.dismiss();
   await expect.poll(() => gone.length, { timeout: 5000 }).toBe(8);
+}, 30_000);
+
+test('gives workers a code cache without the entries of an earlier build', async () => {
+  const cache = join(folder, 'code-cache');
+  await ensureDir(join(cache, 'earlier'));
+  await open(process.execPath, 20_000);
+  (await pool.take()).dismiss();
+  const entries = () => readdirSync(cache, { recursive: true, withFileTypes: true });
+  await expect.poll(() => entries().some((entry) => entry.isFile()), { timeout: 10_000 }).toBe(true);
+  expect(existsSync(join(cache, 'earlier'))).toBe(false);
 }, 30_000);
 
 test('reuses a worker for the next waiting task and stops it when no task is left', async () => {

@@ -4,6 +4,7 @@
  * its own session, so it survives a daemon restart and reconnects afterwards.
  */
 import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -29,6 +30,8 @@ export interface WorkerPoolOptions {
   readonly socket: string;
   /** Program and arguments that start a worker. */
   readonly command: readonly string[];
+  /** Folder for V8's code cache, which saves a third of a worker's start. Only root may be able to write to it. */
+  readonly codeCache?: string | undefined;
   readonly log: Logger;
   /** Called for each message from a worker that runs a task, except `hello`. */
   readonly onMessage: (message: ToDaemon, worker: Worker) => void;
@@ -97,6 +100,8 @@ export class WorkerPool {
 
   async open(): Promise<void> {
     rmSync(this.options.socket, { force: true });
+    // Node.js never deletes the entries of earlier builds. Workers also run without the cache.
+    if (this.options.codeCache) await rm(this.options.codeCache, { recursive: true }).catch(() => {});
     this.server = createServer((socket) => this.accept(socket));
     await new Promise<void>((resolve, reject) => {
       this.server?.once('error', reject).listen(this.options.socket, resolve);
@@ -177,8 +182,13 @@ export class WorkerPool {
   private startOne(): void {
     const [program, ...args] = this.options.command as [string, ...string[]];
     this.starting++;
-    // Enlarge the libuv thread pool, so that file operations do not queue behind backup compression.
-    const env = { ...process.env, ...mallocTrimEnv, UV_THREADPOOL_SIZE: String(threadPoolSize) };
+    const env = {
+      ...process.env,
+      ...mallocTrimEnv,
+      NODE_COMPILE_CACHE: this.options.codeCache,
+      // Enlarge the libuv thread pool, so that file operations do not queue behind backup compression.
+      UV_THREADPOOL_SIZE: String(threadPoolSize),
+    };
     const { child } = launch(program, args, { env, stdout: 'inherit', stderr: 'inherit' });
     child.on('error', (error) => {
       this.starting--;
