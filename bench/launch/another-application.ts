@@ -1,6 +1,7 @@
 /**
  * Benchmarks the launch of a further application from a large image that the node has unpacked before: on btrfs, which
- * can clone, and on `local`, against a sparse `cp` of the root volume with a sync.
+ * can clone, and on `local`, against a sparse `cp` of the root volume with a sync. A launch ends when the program
+ * listens on a port. It watches any other program for 2 s, to report an early exit, so both kinds are measured.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,6 +20,7 @@ const maxCloneMs = 1000;
 const maxRatio = 1.3;
 /** Lets the spare worker become ready again, as it would be in real use. */
 const settleMs = 700;
+const server = '/bin/busybox httpd -f -p 8080';
 
 export async function anotherApplication({ note }: BenchContext): Promise<Measured[]> {
   const pool = await mountSparseFileSystem('btrfs', '20G');
@@ -42,6 +44,7 @@ export async function anotherApplication({ note }: BenchContext): Promise<Measur
         ours: spread(cloned.further),
         target: { text: `at most ${maxCloneMs} ms`, met: spread(cloned.further).median <= maxCloneMs },
       },
+      { name: '  of a program that listens on no port', unit: 'ms', ours: single(cloned.withoutPort) },
       { name: 'first launch on local', unit: 'ms', ours: single(copied.first) },
       {
         name: 'further launch on local / sparse cp and sync',
@@ -51,6 +54,7 @@ export async function anotherApplication({ note }: BenchContext): Promise<Measur
         comparison: asRatio(ratio),
         target: { text: `at most ×${maxRatio}`, met: ratio <= maxRatio },
       },
+      { name: '  of a program that listens on no port', unit: 'ms', ours: single(copied.withoutPort) },
     ];
   } finally {
     ends?.close();
@@ -61,18 +65,24 @@ export async function anotherApplication({ note }: BenchContext): Promise<Measur
 
 async function measure(node: TestNode, ends: TaskEnds, storage: string, note: BenchContext['note']) {
   const request = { image: 'local:vztmpl/app.tar', name: 'app', storage, disk: 2 };
-  const [launches, cp]: [number[], number[]] = [[], []];
-  for (let round = 0; round <= rounds; round++) {
-    note(`${storage}: launch ${round + 1} of ${rounds + 1}`);
+  const cp: number[] = [];
+  const launch = async (what: string, params: { cmd?: string }, { isCompared = false } = {}) => {
+    note(`${storage}: ${what}`);
     await sleep(settleMs);
     const startedAt = performance.now();
-    launches.push((await ends.run('POST', `${node.path}/launch`, request)) - startedAt);
+    const took = (await ends.run('POST', `${node.path}/launch`, { ...request, ...params })) - startedAt;
     await ends.run('POST', `${node.path}/lxc/100/status/stop`);
-    if (round > 0 && storage === 'local') cp.push(await copyRoot(node));
+    if (isCompared) cp.push(await copyRoot(node));
     await ends.run('DELETE', `${node.path}/lxc/100`);
-  }
-  const [first = 0, ...further] = launches;
-  return { first, further, cp };
+    return took;
+  };
+  const first = await launch('first launch', { cmd: server });
+  const further: number[] = [];
+  for (let round = 1; round <= rounds; round++)
+    further.push(
+      await launch(`launch ${round} of ${rounds}`, { cmd: server }, { isCompared: storage === 'local' }),
+    );
+  return { first, further, cp, withoutPort: await launch('a program without a port', {}) };
 }
 
 async function copyRoot({ dataDir }: TestNode): Promise<number> {
