@@ -56,6 +56,7 @@ import { sweepWeb } from './sweep/web.ts';
 import { containerReplication } from './transfer/container-replication.ts';
 import { importDowntime } from './transfer/import-downtime.ts';
 import { offlineTransfer, transfer } from './transfer/transfer.ts';
+import { upload } from './transfer/upload.ts';
 import { vmStart, vmStartSideBySide } from './vm-start.ts';
 
 const benches: Readonly<Record<string, Bench>> = {
@@ -75,6 +76,7 @@ const benches: Readonly<Record<string, Bench>> = {
   transfer,
   'offline-transfer': offlineTransfer,
   'container-replication': containerReplication,
+  upload,
   import: guestImport,
   'import-downtime': importDowntime,
   backup,
