@@ -8,7 +8,7 @@ const matchesIn = (file: string, pattern: RegExp): string[] => [
   ...new Set([...readFileSync(join(sources, file), 'utf8').matchAll(pattern)].map(([, value = '']) => value)),
 ];
 const viewsOf = (base: string, file: string) =>
-  matchesIn(`pages/${file}`, /\{ (?:key|type): '([^']+)',\s+title/g).map((key) => `${base}/${key}`);
+  matchesIn(`pages/${file}`, /\{\s+(?:key|type): '([^']+)',\s+title/g).map((key) => `${base}/${key}`);
 
 /** Returns a path for each route and view. Throws for a route with parameters that has no example here. */
 export function allRoutes(node: string, vm: number, container: number): string[] {
