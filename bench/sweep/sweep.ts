@@ -14,7 +14,14 @@ import { asRatio, type Bench, type BenchContext, type Measured, spread } from '.
 import { TaskEnds } from '../lib/task-ends.ts';
 import { type Change, everydayChanges } from './changes.ts';
 import { readStalls, type Sample, sampleOf } from './daemon-meter.ts';
-import { clusterSize, type Installation, isSelected, type Size, withInstallation } from './installation.ts';
+import {
+  clusterSize,
+  firstContainer,
+  type Installation,
+  isSelected,
+  type Size,
+  withInstallation,
+} from './installation.ts';
 
 const guestsPerScreen = 50;
 const maxReadMs = 200;
@@ -94,6 +101,7 @@ async function measureOthers({ root, configFolder }: Installation, daemon: numbe
   const others = {
     'a second without requests': () => sleep(1000),
     'the sparklines of a screen of guests': () => root.get('/cluster/trends', { vmids: vmids.join() }),
+    'the protection card of a guest': () => root.get('/cluster/backup-info/guests', { vmid: firstContainer }),
     // Another process serves the folder, so only the elapsed time of this row is of interest.
     'ls -lR /etc/pve': () => run('ls', ['-lR', `/proc/${daemon}/root${configFolder}`]),
   };
