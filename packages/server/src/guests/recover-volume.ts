@@ -1,4 +1,5 @@
 /** Lists the volumes that the deletion rule has kept, and gives them back to a guest at the user's request. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -13,6 +14,7 @@ import {
 } from '../storage/deletion/set-aside-records.ts';
 import { indexVolumeUsers } from '../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 import { addUnused } from './core/copy/volume-switch.ts';
 import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
@@ -33,17 +35,19 @@ export async function listKeptVolumes(
     withTrash: true,
   });
   if (volumes.length === 0) return [];
+  const slices = new TimeSlices();
   const reason = msg`[storage.orphanReason] no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;
   // One index for all volumes, because a full trash has hundreds.
   const usersOf = indexVolumeUsers(services, storage);
   const isOrphan = createOrphanFilter(services, storage, usersOf);
   const shared = isShared(services.storage.config(storage));
   const isUsed = (volid: string) => usersOf(volid).some(({ isSameVolume }) => shared || isSameVolume);
-  return volumes.flatMap((volume) => {
+  const kept = await slices.map(volumes, (volume): KeptVolume[] => {
     const { setAside } = volume;
     if (setAside) return isUsed(volume.volid) ? [] : [{ ...volume, setAside }];
     return isOrphan(volume) ? [{ ...volume, setAside: { reason } }] : [];
   });
+  return kept.flat();
 }
 
 const isInUse = (services: GuestServices, volid: string): boolean =>
