@@ -23,15 +23,14 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/ \/dev\//, 'could erase a disk of this machine: test/lab/disk-replacement.test.ts'],
   [/^ryokan image save /, 'names a guest of the reader: test/integration/vm/save-image.test.ts'],
   [/^ryokan launch /, 'downloads an image: test/lab/launch-debian.test.ts'],
-  [/^ryokan image build /, 'downloads packages from a mirror: test/lab/image-build.test.ts'],
+  [/^ryokan \w+ wiki\b/, 'needs a stack: test/journeys/stack.test.ts'],
+  [/^ryokan (updates?|rollback test-web) /, 'needs a mirror: test/journeys/guest-updates.test.ts'],
   [/^ryokan (logs|update-image) db/, 'needs a registry: test/journeys/application.test.ts'],
   [/^ryokan (ssh|console) /, 'needs a login: test/journeys/first-run.test.ts and guests-by-name.test.ts'],
   [/^ryokan (standby|site pair) |--failback/, 'needs another site: test/journeys/second-site.test.ts'],
   [/^ryokan site add-pve /, 'needs a token: test/integration/backup/sites.test.ts'],
   [/^ryokan selftest(?! --plan)/, 'takes minutes: test/integration/node/selftest.test.ts'],
   [/^ryokan sdn apply|^pvesh set \/cluster\/sdn$/, 'changes the network: test/cluster/sdn.test.ts'],
-  [/^pct enter /, 'needs a terminal: consoles.test.ts'],
-  [/^pveam download /, 'needs a mirror: templates.test.ts'],
   [/^ryokan (down|restore-config|restore-node)\b/, 'stops the node or replaces its configuration'],
   [/^qmrestore |^pct restore /, 'names an archive of the reader'],
   [
@@ -53,7 +52,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/test-watchdog/, 'restarts the machine'],
   [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],
   [/^ryokan port-forward /, 'needs a NAT bridge: test/integration/network/port-forwards.test.ts'],
-  [/^pveum user ssh-key add |--signing-key/, 'names a key file of the reader'],
+  [/--signing-key/, 'names a key file of the reader'],
   [/nat-bridge/, 'changes the network: test/integration/network/nat-bridge.test.ts'],
   [/\/network --iface|^ryokan network /, 'changes the network: host-network.test.ts'],
   [/^pveceph |\/ceph\/|^pvesm set ceph/, 'needs a Ceph cluster: test/ceph'],
@@ -74,8 +73,8 @@ const substitutions: readonly (readonly [string, string])[] = [
   ['/mnt/usb1', '"$BTRFS"'],
   // test/journeys/class.test.ts has a node whose network can be changed.
   ['--own-networks --forward-ssh', '--bridge vmbr0'],
-  // The page converts the TPM state of an older VM.
-  ['--tpmstate0 local:1,', '--tpmstate0 local:1,format=raw,'],
+  // The key is shown only once, and several pages ask for it.
+  ['vzdump recovery-key', 'vzdump recovery-key --replace 1'],
   ['local:64', 'local:1'],
   ['local:32', 'local:1'],
   ['local:8', 'local:1'],
@@ -86,7 +85,7 @@ const substitutions: readonly (readonly [string, string])[] = [
 ];
 
 /** These commands ask for a confirmation on a terminal. */
-const asksFirst = /^ryokan (remove|class (password|reset|remove)) /;
+const asksFirst = /^ryokan (undo$|(remove|rollback|class (password|reset|remove)) )/;
 
 const vm = 'qm create 100 --name web --memory 64 --scsi0 local:1 --net0 virtio,bridge=vmbr0';
 const ct = 'pct create 101 local:vztmpl/busybox.tar.gz --rootfs local:1 --hostname db --unprivileged 1';
@@ -95,7 +94,7 @@ const siteStorage = (name: string) =>
   `pvesm add dir ${name} --path "$HOME/${name}" --content backup --deduplicate 1`;
 const certificate =
   'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test1 -keyout privkey.pem -out fullchain.pem';
-const fastStorage = 'pvesm add btrfs fast --path "$BTRFS" --content rootdir,images';
+const demo = 'pct create 100 local:vztmpl/busybox.tar.gz --rootfs local:1 --hostname demo --unprivileged 1';
 const iso = 'pvesm upload local ./debian-13-netinst.iso';
 /** Returns a command that prints the first code block of a language on a page. */
 const example = (page: string, language: string): string =>
@@ -110,26 +109,22 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   ],
   certificates: [certificate],
   classes: ['pveum user add sato@pve', `printf '%s\\n' login,name ann,Ann bob,Bob > names.csv`],
-  everyday: [
-    fastStorage,
-    'pct create 100 local:vztmpl/busybox.tar.gz --rootfs fast:1 --hostname demo --unprivileged 1',
-  ],
+  everyday: [demo, 'mkdir site && touch site/index.html'],
   firewall: [vm],
   // Create the files that the reader would have copied from the old node.
-  'proxmox-reference': [
+  'from-proxmox': [
     `${ct} && pct config 101 | grep -v ^digest > 101.conf && cp -a "$IMAGES/101" . && pct destroy 101`,
     'cp -a 101 "$IMAGES/"',
     'mkdir "$IMAGES/120" && cp disk1.qcow2 "$IMAGES/120/vm-120-disk-0.qcow2"',
     `printf '%s\\n' 'memory: 64' 'scsi0: local:120/vm-120-disk-0.qcow2' 'scsi1: local-lvm:vm-120-disk-0' > 120.conf`,
   ],
   health: [vm],
-  'many-guests': [vm, ct.replace('101', '200')],
+  'many-guests': [vm, 'ryokan power-job add evening --action shutdown --vmid 100 --schedule 22:00'],
   metrics: ['ryokan metrics add carbon --type graphite --server 127.0.0.1 --port 2003 --disable 1'],
-  'network-reference': [vm, ct],
   notifications: [
     'pvesh create /cluster/notifications/endpoints/sendmail --name chat --mailto-user root@pam --disable 1',
   ],
-  'oci-images': [
+  applications: [
     `${certificate} && cp fullchain.pem ca.pem`,
     'umoci init --layout app && umoci new --image app:1.0 && tar -C app -cf app.tar .',
   ],
@@ -138,30 +133,36 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
     'pveum group add students && pveum user add student@pve --groups students',
     `${vm.replace('100', '500')} && qm template 500`,
   ],
-  'recover-guests': [vm],
-  'removable-disk': [vm],
+  restore: [vm],
+  'backup-storage': [vm],
+  'roster-files': [`printf '%s\\n' Name,Email Total, Ann,ann@example.org > names.csv`],
   sdn: ['pveum pool add team'],
-  'sdn-addresses': [
+  'network-reference': [
     vm,
+    ct,
     'pvesh create /cluster/sdn/zones --zone home --type simple --ipam pve',
     'pvesh create /cluster/sdn/vnets --vnet net1 --zone home',
     'pvesh create /cluster/sdn/vnets/net1/subnets --subnet 10.0.0.0/24 --type subnet',
   ],
   'second-site': [siteStorage('backups')],
-  sites: [siteStorage('vault')],
-  snapshots: [vm, ct, fastStorage],
+  'service-checks': [ct.replace('101', '200')],
+  snapshots: [vm, ct],
+  start: [demo, backupStorage],
+  undo: [demo, 'ryokan remove demo --yes'],
   'storage-reference': [vm, iso, 'pvesm add dir fast --path "$HOME/fast"'],
   templates: [vm],
-  unattended: [
-    `${example('unattended', 'toml')} > answer.toml`,
+  installer: [
+    `${example('installer', 'toml')} > answer.toml`,
     `${example('installer-reference', 'json')} > inventory.json`,
   ],
   users: [vm, ct],
-  vms: [iso],
   volumes: [vm, 'pvesm add dir fast --path "$HOME/fast"'],
-  windows: ['windows', 'virtio-win'].map(
-    (name) => `xorriso -as mkisofs -o ${name}.iso disk1.qcow2 && pvesm upload local ./${name}.iso`,
-  ),
+  vms: [
+    iso,
+    ...['windows', 'virtio-win'].map(
+      (name) => `xorriso -as mkisofs -o ${name}.iso disk1.qcow2 && pvesm upload local ./${name}.iso`,
+    ),
+  ],
 };
 
 let node: TestNode;
@@ -233,6 +234,7 @@ async function cleanUp(): Promise<void> {
     'pvenode cert delete',
     'pvesh delete /cluster/notifications/matchers/default-matcher',
     'pvesh delete /cluster/notifications/endpoints/smtp/office',
+    'pvesh delete /cluster/notifications/endpoints/smtp/m365',
     'pveum pool delete web',
     'pvesm remove fast',
     'pvesm remove backup',
