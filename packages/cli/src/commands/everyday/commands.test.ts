@@ -236,6 +236,15 @@ test.each([
   expect(changes).toEqual([request]);
 });
 
+test('empties the trash from its oldest entry, so that a template goes after its clones', async () => {
+  const entries = [
+    { ...trashed, id: 'template', time: 2 },
+    { ...trashed, id: 'clone', time: 1 },
+  ];
+  const { changes } = await run('ryokan remove all --from-trash --yes', { '/cluster/trash': entries });
+  expect(changes).toEqual(['DELETE /nodes/pve1/trash/clone', 'DELETE /nodes/pve1/trash/template']);
+});
+
 test('starts a guest from the trash under its new VMID', async () => {
   const restored = { type: 'qemu', vmid: 106, node: 'pve1', uid: 'm' };
   const { changes } = await run('ryokan restore mail --start', {

@@ -111,7 +111,8 @@ const remove: Run = async (session, parsed) => {
     await ask(session, { command: 'ryokan remove', verb: 'Delete', outcome: 'nothing was deleted' });
   }
   let result: number = exitCode.ok;
-  for (const entry of entries) {
+  // Deleting an entry also deletes the older ones that depend on it, such as the clones of a template.
+  for (const entry of entries.toReversed().sort((a, b) => a.time - b.time)) {
     note(session, `Deleting ${printable(entry.text)}`);
     const code = await runTask(session, 'DELETE', pathOf(entry));
     if (code === exitCode.interrupted) return code;

@@ -42,8 +42,10 @@ export function DeleteDialog({ entries, onClose }: { entries: readonly TrashEntr
   const t = useT();
   const deleted = useRef(new Set<string>());
   async function deleteAll(): Promise<void> {
+    // Deleting an entry also deletes the older ones that depend on it, such as the clones of a template.
+    const oldestFirst = entries.toReversed().sort((a, b) => a.time - b.time);
     // After a failure, another attempt continues with the rest.
-    for (const { node, id } of entries.filter((entry) => !deleted.current.has(entry.id))) {
+    for (const { node, id } of oldestFirst.filter((entry) => !deleted.current.has(entry.id))) {
       await waitForTaskSuccess(await api.call(trashDelete, { node, id }));
       deleted.current.add(id);
     }
