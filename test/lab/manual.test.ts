@@ -109,7 +109,11 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   ],
   certificates: [certificate],
   classes: ['pveum user add sato@pve', `printf '%s\\n' login,name ann,Ann bob,Bob > names.csv`],
-  everyday: [demo, 'mkdir site && touch site/index.html'],
+  everyday: [
+    demo,
+    'pct start 100 && ryokan exec demo -- touch /etc/hosts && pct stop 100',
+    'mkdir site && touch site/index.html',
+  ],
   firewall: [vm],
   // Create the files that the reader would have copied from the old node.
   'from-proxmox': [
@@ -118,7 +122,7 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
     'mkdir "$IMAGES/120" && cp disk1.qcow2 "$IMAGES/120/vm-120-disk-0.qcow2"',
     `printf '%s\\n' 'memory: 64' 'scsi0: local:120/vm-120-disk-0.qcow2' 'scsi1: local-lvm:vm-120-disk-0' > 120.conf`,
   ],
-  health: [vm],
+  health: [vm, 'pvesh set /cluster/backup/default-backup --enabled 0'],
   'many-guests': [vm, 'ryokan power-job add evening --action shutdown --vmid 100 --schedule 22:00'],
   metrics: ['ryokan metrics add carbon --type graphite --server 127.0.0.1 --port 2003 --disable 1'],
   notifications: [
@@ -148,7 +152,12 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   'service-checks': [ct.replace('101', '200')],
   snapshots: [vm, ct],
   start: [demo, backupStorage],
-  undo: [demo, 'ryokan remove demo --yes'],
+  undo: [
+    'ryokan remove all --from-trash --yes',
+    demo,
+    'ryokan remove demo --yes',
+    'pveum acl modify /vms --users admin@pve --roles PVEAuditor',
+  ],
   'storage-reference': [vm, iso, 'pvesm add dir fast --path "$HOME/fast"'],
   templates: [vm],
   installer: [
