@@ -2,8 +2,10 @@
 
 import { chooseBridge, internalBridge, sortBridges } from '@ryokan/api/methods/network/bridge-order.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
+import { backupTargetsLast } from '@ryokan/api/util/storage-ranking.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import type { Caller } from '../access/caller.ts';
+import { backupTargets } from '../backup/check/health/job-storages.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { bridges } from '../network/bridge.ts';
 import { bridgeAclPath } from '../network/bridge-access.ts';
@@ -37,16 +39,25 @@ export async function usableStorages(
   services: GuestServices,
   caller: Caller,
   content: ContentType,
-  privilege: Privilege = 'Datastore.AllocateSpace',
+  {
+    privilege = 'Datastore.AllocateSpace',
+    neededBytes,
+  }: { privilege?: Privilege; neededBytes?: number } = {},
 ): Promise<string[]> {
   const permitted = storagesFor(services, content).filter((storage) =>
     caller.can(`/storage/${storage}`, [privilege]),
   );
   const summaries = await Promise.all(permitted.map((storage) => services.storage.summary(storage)));
-  return summaries
+  const targets = content === 'images' || content === 'rootdir' ? backupTargets(services.store) : undefined;
+  const usable = summaries
     .filter((summary) => summary.active && summary.available > 0 && summary.content.includes(content))
     .sort((a, b) => b.available - a.available)
-    .map(({ config }) => config.storage);
+    .map(({ config: { storage }, available }) => ({
+      storage,
+      avail: available,
+      'backup-target': Number(targets?.has(storage) ?? 0),
+    }));
+  return backupTargetsLast(usable, neededBytes).map(({ storage }) => storage);
 }
 
 /** The NAT bridge comes first, because it is the only one that is known to have DHCP. Private networks come last. */

@@ -10,6 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { assertPoolExists } from '../access/pools.ts';
 import { savedSshKeys } from '../access/ssh-keys.ts';
+import { backupTargets } from '../backup/check/health/job-storages.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
 import { loadGuest } from '../guests/guest.ts';
@@ -102,7 +103,8 @@ export async function planLaunch(
   const isDiskFile = offer.source.kind === 'file' && offer.type === 'qemu';
   // There is no template to clone, so the caller creates the whole VM.
   if (isDiskFile) authorize('VM.Config.HWType', 'VM.Config.Options', 'VM.Config.CDROM');
-  const storage = request.storage ?? (isTemplate ? undefined : await defaultStorage(services, caller, offer));
+  const storage =
+    request.storage ?? (isTemplate ? undefined : await defaultStorage(services, caller, offer, request.disk));
   if (storage !== undefined) services.storage.assertContentAllowed(storage, diskContent[offer.type]);
   const network = isTemplate
     ? undefined
@@ -224,12 +226,14 @@ async function defaultStorage(
   services: GuestServices,
   caller: Caller,
   { source, type }: Offer,
+  diskGiB = 0,
 ): Promise<string> {
   const cached = source.kind === 'cloud' ? cachedBuilds(services, source.image) : [];
-  const enabled = storagesFor(services, diskContent[type]);
+  const targets = backupTargets(services.store);
+  const enabled = storagesFor(services, diskContent[type]).filter((storage) => !targets.has(storage));
   return (
     cached.find(({ storage }) => enabled.includes(storage) && mayAllocate(caller, storage))?.storage ??
-    requireStorage(services, caller, diskContent[type])
+    requireStorage(services, caller, diskContent[type], diskGiB * 1024 ** 3)
   );
 }
 
@@ -237,8 +241,9 @@ export async function requireStorage(
   services: GuestServices,
   caller: Caller,
   content: ContentType,
+  neededBytes = 0,
 ): Promise<string> {
-  const usable = await usableStorages(services, caller, content);
+  const usable = await usableStorages(services, caller, content, { neededBytes });
   const [storage] = content === 'vztmpl' ? preferTrustedStorages(services.store, caller, usable) : usable;
   if (storage !== undefined) return storage;
   throw new RyokanError(

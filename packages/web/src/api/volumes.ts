@@ -2,6 +2,7 @@
 
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { nodeStorageList, volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { backupTargetsLast } from '@ryokan/api/util/storage-ranking.ts';
 import { useQueries } from '@tanstack/react-query';
 import { createsVolumes } from '../forms/wizard/storage-order.ts';
 import { isWritableStorage } from '../util/storage-type.ts';
@@ -39,13 +40,11 @@ export function useTargetStorages(node: string, content: ContentType) {
   const privilege = ['images', 'rootdir', 'backup'].includes(content)
     ? 'Datastore.AllocateSpace'
     : 'Datastore.AllocateTemplate';
-  return {
-    storages: storages.filter(
-      (entry) =>
-        isWritableStorage(entry) && createsVolumes(entry) && can(`/storage/${entry.storage}`, privilege),
-    ),
-    loaded,
-  };
+  const usable = storages.filter(
+    (entry) =>
+      isWritableStorage(entry) && createsVolumes(entry) && can(`/storage/${entry.storage}`, privilege),
+  );
+  return { storages: ['images', 'rootdir'].includes(content) ? backupTargetsLast(usable) : usable, loaded };
 }
 
 /** Returns the volumes of the given content type from all storages of the node. */

@@ -11,7 +11,9 @@ export const imageBuild = defineMethod({
   params: Type.Object({
     node: Node(),
     image: Enum(['debian-13'], { description: 'Name of the catalog entry.' }),
-    storage: Type.Optional(StorageId('Default: the storage with the most free space.')),
+    storage: Type.Optional(
+      StorageId('Default: the storage with the most free space. The target of a backup job comes last.'),
+    ),
   }),
   returns: Type.String(),
   // Like a change to the catalog, this decides what other users launch.

@@ -307,7 +307,11 @@ export const launchCreate = defineMethod({
     disk: Optional(
       Type.Integer({ minimum: 1, maximum: 131072, description: 'Minimum size of the system disk in GiB.' }),
     ),
-    storage: Optional(StorageId('Default: the storage that has the image, or else the most free space.')),
+    storage: Optional(
+      StorageId(
+        'Default: the storage that has the image, or else the most free space. The target of a backup job comes last.',
+      ),
+    ),
     full: Optional(Type.Boolean({ description: 'Copy the disk instead of creating a linked clone.' })),
     pool: Optional(
       Format('pve-poolid', { description: 'Default: none, or a pool of a user who needs one.' }),

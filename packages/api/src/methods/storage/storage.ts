@@ -157,6 +157,9 @@ export const nodeStorageList = defineMethod({
         }),
       ),
       select_existing: Optional(Bit('Guests can only use existing volumes.')),
+      'backup-target': Optional(
+        Bit('A backup job writes to this storage, and it is not `local` (extension).'),
+      ),
     }),
   ),
   permission: { user: 'all' },

@@ -62,6 +62,16 @@ test('moves to a folder that is added without content, also before the recovery 
   expect(jobStorage()).toBe('d2');
 });
 
+test('marks the storage that it has moved to as a backup target, but not local', async () => {
+  const targets = async () => {
+    const { data } = await bed.call('GET', '/nodes/pve1/storage');
+    return (data as Record<string, unknown>[]).flatMap((row) => (row['backup-target'] ? row.storage : []));
+  };
+  expect(await targets()).toEqual([]);
+  await add();
+  expect(await targets()).toEqual(['d2']);
+});
+
 test('does not read a stored definition without content as one for backups', async () => {
   const text = `${bed.services.store.get('storage.cfg')?.text}\ndir: d2\n\tpath ${path}\n`;
   await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);

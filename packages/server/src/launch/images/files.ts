@@ -94,7 +94,7 @@ export async function urlOffer(
     caller.authorize(`/nodes/${request.node}`, ['Sys.AccessNetwork']);
   if (!URL.canParse(url)) throw new ParameterError({ image: msg`[launch.badUrl] this is not a valid URL` });
   const content = container ? 'vztmpl' : 'import';
-  const usable = await usableStorages(services, caller, content, 'Datastore.AllocateTemplate');
+  const usable = await usableStorages(services, caller, content, { privilege: 'Datastore.AllocateTemplate' });
   const storages = preferTrustedStorages(services.store, caller, usable);
   if (storages.length === 0)
     throw new RyokanError(

@@ -17,6 +17,7 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { backupTargets } from '../../../backup/check/health/job-storages.ts';
 import { placeDefaultJob } from '../../../backup/take/default-job-storage.ts';
 import { managedLogin, renewedLogin } from '../../../ceph/pools/storages.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
@@ -145,11 +146,13 @@ function stateHandlers(table: HandlerTable, services: Services): void {
       (!wanted || wanted.some((type) => (summary.content as readonly string[]).includes(type))) &&
       (!enabled || summary.enabled) &&
       (target === undefined || target === node || summary.shared);
+    const targets = backupTargets(services.store);
     return Promise.all(
       summaries.filter(fits).map(async (summary) => ({
         storage: summary.config.storage,
         ...showState(summary),
         ...(summary.total > 0 ? { used_fraction: summary.used / summary.total } : {}),
+        ...(targets.has(summary.config.storage) ? { 'backup-target': 1 as const } : {}),
         ...(format ? await formatsOf(summary) : {}),
       })),
     );

@@ -1,4 +1,4 @@
-/** Reports backup jobs whose next run will fail because of their storage. */
+/** Finds the storages of backup jobs, and reports the jobs whose next run will fail because of them. */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
@@ -10,6 +10,9 @@ import {
   parseStorageConfig,
   storageConfigPath,
 } from '../../../storage/core/config/storage-config.ts';
+import { isEnabled, jobs } from '../../../tasks/jobs/jobs.ts';
+import { firstStorage } from '../../core/default-job.ts';
+import { jobSectionType } from '../../core/job-selection.ts';
 import type { Protection } from '../protection/protection.ts';
 
 /** A hook script may enable the storage for each run, which is usual for removable disks. */
@@ -17,6 +20,12 @@ const isCheckable = (job: Section): boolean => sectionValue(job, 'script') === u
 
 export const storagesOfJob = (job: Section): string[] =>
   ['storage', 'copy-to'].flatMap((key) => sectionValue(job, key) ?? []);
+
+/** Returns the storages that enabled jobs write to, except for `local`, which is meant for guests too. */
+export function backupTargets(store: ConfigStore): Set<string> {
+  const targets = jobs(store, jobSectionType).filter(isEnabled).flatMap(storagesOfJob);
+  return new Set(targets.filter((storage) => storage !== firstStorage));
+}
 
 /** Returns why the next run of the job will fail on every node, whatever the result of its last run. */
 export function jobStorageProblem(store: ConfigStore, job: Section): AnyText | undefined {
@@ -47,8 +56,8 @@ export function jobStorageFindings(store: ConfigStore, covered: readonly Protect
 /** Returns the nodes on which the jobs use each storage. */
 function nodesByStorage(covered: readonly Protection[]): Map<string, Set<string>> {
   const used = new Map<string, Set<string>>();
-  for (const { guest, jobs } of covered) {
-    const names = jobs.filter(isCheckable).flatMap(storagesOfJob);
+  for (const { guest, jobs: ofGuest } of covered) {
+    const names = ofGuest.filter(isCheckable).flatMap(storagesOfJob);
     for (const name of names) used.set(name, (used.get(name) ?? new Set<string>()).add(guest.node));
   }
   return used;
