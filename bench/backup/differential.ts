@@ -89,7 +89,7 @@ async function prepareVm(bench: DataBench, vmid: number, mib: number) {
     backUp,
     change: () => run('qemu-io', ['-f', diskFormat, ...writes.flat(), image], longRun),
     async restore(params: object) {
-      const request = { vmid, volume: archive, ...params };
+      const request = { vmid, volume: archive, snapshot: Number(diskFormat !== 'raw'), ...params };
       const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
       const ms = await timed(() => ends.run('POST', `${node.path}/vzdump/restore-differential`, request));
       return { ms, peakMb: memory.stop() / 1e6 };

@@ -55,7 +55,13 @@ describe('a standby that the user has changed', { timeout }, () => {
     await site.backUp('xb');
     await site.update();
     const archive = site.guests[0]?.points[1]?.volid ?? '';
-    const request = { vmid: 100, archive, storage: undefined, limitFor: () => undefined };
+    const request = {
+      vmid: 100,
+      archive,
+      storage: undefined,
+      limitFor: () => undefined,
+      takesSnapshot: false,
+    };
     await site.task((task) => restoreDifferentially(site.services, request, task));
     expect(await site.letters()).toBe('ab');
     await site.failOver();

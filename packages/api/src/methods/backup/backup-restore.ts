@@ -84,8 +84,9 @@ export const backupRestoreDifferential = defineMethod({
     ...restoreParams,
     snapshot: Type.Optional(
       Type.Boolean({
+        default: true,
         description:
-          'Take a snapshot first. Unless this is 0, it needs the privilege VM.Snapshot. Default: if the storages support snapshots.',
+          'Take a snapshot first, and refuse the restore if that is impossible. Needs the privilege VM.Snapshot. With 0, the present data is lost.',
       }),
     ),
     'target-storage': Type.Optional(

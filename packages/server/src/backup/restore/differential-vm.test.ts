@@ -81,7 +81,7 @@ test.each([
       await scribble(volid, random);
       await vm.configure({ name: 'changed' });
       const changed = await hashOf(volid);
-      isInterrupted = await vm.interruptAt(step, archive);
+      isInterrupted = await vm.interruptAt(step, archive, { takesSnapshot: !volid.endsWith('.raw') });
       const { lock, name } = vm.file.properties;
       const present = await hashOf(volid);
       if (lock === undefined) expect(present).toBe(name === 'saved' ? saved : changed);
@@ -172,7 +172,7 @@ test(
     await vm.configure({ scsi1: undefined, scsi2: `${nowExcluded},backup=0`, scsi5: added });
     await registerGuest(store, 'qemu', 'pve1', 101, `scsi0: ${shared}\n`, 'test');
 
-    await vm.restore(archive);
+    await vm.restore(archive, { takesSnapshot: false });
     const { properties } = vm.file;
     expect(await hashOf(grown)).toBe(sha(Buffer.concat([Buffer.alloc(mib, 1), Buffer.alloc(5 * mib)])));
     expect(properties.scsi0).toBe(`${grown},size=6M`);
@@ -199,7 +199,7 @@ test('restores an encrypted disk in place', { timeout }, async () => {
   await withImage(image, options, (disk) => disk.write(0, saved));
   const archive = await vm.backUp();
   await withImage(image, options, (disk) => disk.write(0, Buffer.alloc(mib, 2)));
-  await vm.restore(archive);
+  await vm.restore(archive, { takesSnapshot: false });
   const restored = Buffer.alloc(mib);
   await withImage(image, options, (disk) => disk.read(0, restored));
   expect([volumeAt('scsi0'), sha(restored)]).toEqual([volid, sha(saved)]);
@@ -216,7 +216,7 @@ test('changes nothing if a needed chunk is damaged and there is no snapshot', { 
   const { stdout } = await run('find', [bed.root, '-name', digest]);
   const chunk = await open(stdout.trim(), 'r+');
   await chunk.truncate(20).finally(() => chunk.close());
-  await expect(vm.restore(archive)).rejects.toThrow('is damaged');
+  await expect(vm.restore(archive, { takesSnapshot: false })).rejects.toThrow('is damaged');
   expect(await hashOf(volid)).toBe(changed);
   qemu.lifecycle.assertStartable(bed.services, vmid, false);
 });
@@ -225,8 +225,17 @@ test('does not finish with a backup that lacks a partly written disk', { timeout
   await vm.configure({ scsi0: await allocate('raw') });
   const withOneDisk = await vm.backUp();
   await vm.configure({ scsi1: await allocate('raw') });
-  expect(await vm.interruptAt(2, await vm.backUp())).toBe(true);
+  expect(await vm.interruptAt(2, await vm.backUp(), { takesSnapshot: false })).toBe(true);
   await expect(vm.restore(withOneDisk)).rejects.toThrow("partly written 'scsi1'");
+});
+
+test('refuses to overwrite a disk that cannot be snapshotted', { timeout }, async () => {
+  await vm.configure({ scsi0: await allocate('raw') });
+  const archive = await vm.backUp();
+  await vm.configure({ name: 'changed' });
+  const before = vm.file;
+  await expect(vm.restore(archive)).rejects.toThrow(/feature is not available.*--force 1.*--snapshot 0/);
+  expect(vm.file).toEqual(before);
 });
 
 test('refuses an archive, and the backup of another guest unless that is allowed', { timeout }, async () => {
@@ -237,10 +246,7 @@ test('refuses an archive, and the backup of another guest unless that is allowed
     'qmrestore',
   );
   await expect(vm.restore(archive)).rejects.toThrow('backup of another guest');
-  await expect(vm.restore(archive, { allowsIdentityMismatch: true, takesSnapshot: true })).rejects.toThrow(
-    'snapshot feature is not available',
-  );
-  await vm.restore(archive, { allowsIdentityMismatch: true });
+  await vm.restore(archive, { allowsIdentityMismatch: true, takesSnapshot: false });
   expect(vm.file.properties).toMatchObject({ name: 'saved', meta: expect.stringContaining('uid=other') });
 });
 
@@ -259,7 +265,7 @@ test(
       `meta: uid=own\nnet0: ${original}\n`,
       'test',
     );
-    await vm.restore(archive, { allowsIdentityMismatch: true });
+    await vm.restore(archive, { allowsIdentityMismatch: true, takesSnapshot: false });
     expect(vm.file.properties).toMatchObject({ name: 'saved', net0: own });
   },
   timeout,

@@ -47,7 +47,7 @@ import { findShortage } from './target-space.ts';
 
 export interface DifferentialRequest
   extends Pick<RestoreRequest, 'vmid' | 'archive' | 'storage' | 'limitFor' | 'allowsIdentityMismatch'> {
-  /** Whether to take a snapshot first. If undefined, one is taken if the guest's storages support that. */
+  /** Unless this is false, the restore is refused if no snapshot can be taken first. */
   readonly takesSnapshot?: boolean | undefined;
   /** Returns the config to store instead of the restored one. */
   readonly adaptConfig?: ((restored: ConfigProperties) => ConfigProperties) | undefined;
@@ -228,9 +228,11 @@ async function takeSafetySnapshot(
     await assertSpaceForSnapshot(services, copied);
   } catch (error) {
     const isImpossible = error instanceof RyokanError && ['unsupported', 'no-space'].includes(error.code);
-    if (takesSnapshot || !isImpossible) throw error;
-    task.log(msg`[backup.differentialNoSnapshot] no snapshot is taken: ${textOf(error)}`);
-    return undefined;
+    if (!isImpossible) throw error;
+    throw new RyokanError(
+      error.code,
+      msg`[backup.differentialNeedsSnapshot] the disks were not changed, because no snapshot can keep their present state: ${textOf(error)}. Replace the guest with 'qmrestore' or 'pct restore' and --force 1, which moves its disks to the trash, or add --snapshot 0 to overwrite them for good`,
+    );
   }
   const name = unusedName('before-restore', (candidate) => candidate in config.snapshots);
   await takeSnapshotWithLock(services, driver, guest, { name, description: archive }, task);

@@ -35,6 +35,9 @@ export const backups = {
   'backup.snapshotFirst': 'Take a snapshot first',
   'backup.snapshotFirstHelp': 'The snapshot keeps the present state until you remove it.',
   'backup.snapshotUnsupported': 'The disks of this guest do not support snapshots.',
+  'backup.withoutSnapshot': 'Overwrite the disks without a snapshot',
+  'backup.withoutSnapshotHelp':
+    'Everything written since the backup is lost. If you replace the guest instead, its disks go to the trash.',
   'backup.restoreDisk': 'A single disk',
   'backup.restoreDiskHelp':
     'The disk is added to this guest as an unused disk. Everything else stays as it is.',

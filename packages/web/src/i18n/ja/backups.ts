@@ -36,6 +36,9 @@ export const backups = {
   'backup.snapshotFirst': '先にスナップショットを取得',
   'backup.snapshotFirstHelp': 'スナップショットを削除するまで、現在の状態が保持されます。',
   'backup.snapshotUnsupported': 'このゲストのディスクはスナップショットに対応していません。',
+  'backup.withoutSnapshot': 'スナップショットなしでディスクを上書き',
+  'backup.withoutSnapshotHelp':
+    'バックアップ以降に書き込まれたデータは失われます。代わりにゲストを置き換えると、現在のディスクはごみ箱に移動します。',
   'backup.restoreDisk': '1 つのディスク',
   'backup.restoreDiskHelp':
     'ディスクは、未使用ディスクとしてこのゲストに追加されます。その他は変更されません。',

@@ -103,7 +103,8 @@ export const backup = {
     '差分リストアには重複排除されたバックアップが必要ですが、「{0}」はアーカイブです。代わりに「qmrestore」または「pct restore」に --force 1 を付けてゲストを置き換えてください。',
   'backup.differentialNoJournal':
     'このバックアップは Proxmox VE または初期のリリースで作成されたため、除外したファイルが記録されていません。代わりに「pct restore」に --force 1 を付けてコンテナを置き換えてください。',
-  'backup.differentialNoSnapshot': 'スナップショットは取得しません: {0}',
+  'backup.differentialNeedsSnapshot':
+    "現在の状態を残すスナップショットを取得できないため、ディスクは変更していません ({0})。'qmrestore' または 'pct restore' に --force 1 を付けてゲストを置き換えると、現在のディスクはごみ箱に移動します。元に戻せなくても上書きする場合は、--snapshot 0 を付けてください。",
   'backup.differentialOtherGuest':
     '「{0}」は別のゲストのバックアップです。それでも {1} {2} のディスクを上書きするには、--allow-identity-mismatch 1 を付けてください。',
   'backup.differentialReads': '{0}: 「{1}」をバックアップと比較しています',

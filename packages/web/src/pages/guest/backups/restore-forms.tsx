@@ -167,8 +167,10 @@ export function useDifferentialForm({ guest, volume }: Backup, isShown: boolean)
   const unsupported = data && !data.hasFeature ? t('backup.snapshotUnsupported') : undefined;
   const obstacle = maySnapshot ? unsupported : t('reason.noPermission');
   const [snapshot, setSnapshot] = useShownState(!obstacle, true, false);
+  const [acceptsLoss, setAcceptsLoss] = useShownState(Boolean(obstacle), false);
   return {
     page: `${vmid}/summary`,
+    ready: !obstacle || acceptsLoss,
     request: requestOf(backupRestoreDifferential, { node, vmid, volume, snapshot }),
     children: (
       <>
@@ -180,6 +182,15 @@ export function useDifferentialForm({ guest, volume }: Backup, isShown: boolean)
           value={snapshot}
           onChange={setSnapshot}
         />
+        {obstacle ? (
+          <CheckField
+            id="without-snapshot"
+            label={t('backup.withoutSnapshot')}
+            help={t('backup.withoutSnapshotHelp')}
+            value={acceptsLoss}
+            onChange={setAcceptsLoss}
+          />
+        ) : null}
       </>
     ),
   };
