@@ -199,6 +199,9 @@ function authorizeVolume(
 function authorizeSourceVolume(services: GuestServices, caller: Caller, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
   authorizeSetAsideUse(services, caller, tryParseArchiveMember(volid)?.archive ?? volid);
+  // These are the disks of the VMs of another platform, whose permissions are unknown here.
+  if (services.storage.configs().some((config) => config.storage === storage && config.type === 'esxi'))
+    return caller.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
   // A linked clone in VMDK format has a similar name, and needs the permissions for its guest.
   if (vmwareFileFormat(name) && !tryParseVolumeName(name))
     return authorizeVolumeRead(caller, { storage, content: 'import' });
