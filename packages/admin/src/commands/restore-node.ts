@@ -56,6 +56,9 @@ export async function restoreNode(args: string[]): Promise<number> {
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
   printLine(outdatedGuestsWarning);
   printLine(
+    "Guests with disks on shared storages no longer start at boot. Once the original node is off for good, set their option 'onboot' again.",
+  );
+  printLine(
     "Retention keeps the backups of the original node. If that node is lost, adopt them with 'pvesm adopt-backups'.",
   );
   printLine(

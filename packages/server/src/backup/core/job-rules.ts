@@ -5,6 +5,7 @@ import type { Retention } from '@ryokan/api/retention.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
 import { poolOf } from '../../access/pools.ts';
+import { restoreTime } from '../../config-store/documents/restore-time.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, guestProperties } from '../../guests/core/guest-store.ts';
@@ -32,6 +33,8 @@ export interface JobRules {
   readonly jobs: readonly JobRule[];
   /** The retention of the storage, which also applies to the copies that it receives. */
   readonly ofStorage: Retention | undefined;
+  /** When the jobs were last restored from a backup of the config, in seconds since the epoch. */
+  readonly restoredAt?: number;
   /** Returns true if the storage with this ID is the place that is pruned, possibly under another name. */
   isHere(storage: string): boolean;
 }
@@ -101,6 +104,7 @@ export function jobRulesAt(services: Services, place: DestinationAddress): (vmid
         isActive: rule.isOn && (rule.node === undefined || rule.node === owner?.node),
       })),
       ofStorage,
+      restoredAt: restoreTime(store),
       isHere: (storage) => isHere({ kind: 'storage', storage }),
     };
   };

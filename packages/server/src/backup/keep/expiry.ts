@@ -6,10 +6,11 @@
  * backup, but only if every rule that might be meant for it agrees.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { keepsAll, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { isDefaultJob } from '../core/default-job.ts';
-import { type JobRules, keepAll } from '../core/job-rules.ts';
+import { type JobRule, type JobRules, keepAll } from '../core/job-rules.ts';
 import type { BackupOrigin } from '../core/origin.ts';
 
 /** The event that has started a prune. */
@@ -66,8 +67,10 @@ export function expiredBackups(
   const ofSeries = covered.flatMap((series) => {
     const members = membersOf(series);
     const job = series === ownJob ? undefined : jobOf(series);
+    const earlier =
+      isOverruled || series === manual ? [] : claimsBeforeRestore(members, jobOf(series), rules);
     const expired = (part: readonly SeriesCandidate[], rule: Retention | undefined) =>
-      unclaimed(part, [[retention, members], ...(job ? claim(rule, members) : [])]);
+      unclaimed(part, [[retention, members], ...(job ? claim(rule, members) : []), ...earlier]);
     const originals = members.filter((backup) => !isCopy(backup));
     return [...expired(originals, job?.retention), ...expired(members.filter(isCopy), rules.ofStorage)];
   });
@@ -97,6 +100,22 @@ export function expiredBackups(
 
   // Counted over all series, the retention keeps everything while the guest's newest backup is damaged.
   return unclaimed([...ofSeries, ...ofFormerJobs], [[retention, backups]]).map(({ volid }) => volid);
+}
+
+/**
+ * A restored config may have reverted the retention of a job. While the job has another retention than at its last run
+ * before the restore, the backups from before the restore keep that one.
+ */
+function claimsBeforeRestore(
+  series: readonly SeriesCandidate[],
+  job: JobRule | undefined,
+  { restoredAt = 0 }: JobRules,
+): Claim[] {
+  const earlier = series.filter(({ ctime }) => ctime <= restoredAt);
+  const newest = earlier.toSorted((a, b) => b.ctime - a.ctime)[0];
+  if (!job || !newest) return [];
+  const lastRule = newest.origin?.retention ?? keepAll;
+  return isDeepStrictEqual(lastRule, job.retention) ? [] : [[lastRule, earlier]];
 }
 
 function coveredSeries(

@@ -109,6 +109,21 @@ describe('a run', () => {
     expect(await list()).toEqual([...weekly, nightly[1]]);
   });
 
+  test('keeps the earlier backups while a restored config has reverted the retention', async () => {
+    await setJobs({ nightly: keeping(3) });
+    const earlier = await runJob('nightly', 3);
+    const listed = await bed.services.storage.list('local', { content: 'backup' });
+    const restoredAt = Math.max(...listed.map(({ ctime = 0 }) => ctime));
+    await bed.services.store.commit([], [{ path: 'restore-time', text: `${restoredAt}\n` }]);
+    await setJobs({ nightly: keeping(1) });
+    const later = await runJob('nightly', 2);
+    expect(await list()).toEqual([...earlier, later[1]]);
+    expect(await previewRemoved({ job: 'nightly', 'prune-backups': 'keep-last=1' })).toEqual(earlier);
+    await setJobs({ nightly: keeping(3) });
+    const last = await runJob('nightly');
+    expect(await list()).toEqual([earlier[2], later[1], ...last]);
+  });
+
   test('keeps the backups of a deleted job until a request names other rules', async () => {
     await setJobs({ old: keeping(2) });
     const old = await runJob('old', 2);

@@ -9,7 +9,7 @@ import { guestDrivers } from '../../guests/drivers.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
 /** Edits the text, because a damaged config cannot be parsed, and would start again once it is repaired. */
-const withoutOnboot = (text: string): string => text.replace(/^onboot:[ \t]*1[ \t]*$/gm, 'onboot: 0');
+export const withoutOnboot = (text: string): string => text.replace(/^onboot:[ \t]*1[ \t]*$/gm, 'onboot: 0');
 
 /**
  * Returns the writes that turn off `onboot` for each local guest that another node could run. They must be part of

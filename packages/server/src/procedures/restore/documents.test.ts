@@ -6,10 +6,12 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { restoreNodeCopy } from '../../backup/keep/node-config/restore-copy.ts';
 import { newRecoveryKey, sealFile } from '../../backup/keep/node-config/sealed-file.ts';
-import { restoreConfig } from '../../config-store/backup-files.ts';
+import { markNodeRestored, markRestored, restoreConfig } from '../../config-store/backup-files.ts';
 import { restoreTimeWrite } from '../../config-store/documents/restore-time.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
+import { update } from '../../config-store/store.ts';
 import { salvageConfigFile } from '../../guests/core/config/config-file.ts';
+import { guestPath, guestProperties, registerGuest } from '../../guests/core/guest-store.ts';
 import { removeUnusedVolume } from '../../guests/core/undo-volume.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
@@ -73,6 +75,34 @@ test.each(['restore-config', 'restore-node'])(
   },
   60_000,
 );
+
+test('restore-node turns off the autostart of guests with shared disks, and only once', async () => {
+  const paths = dataPaths(await mkdtemp(join(tmpdir(), 'ryokan-restored-')));
+  onTestFinished(() => rm(paths.root, { recursive: true }));
+  const store = openSqliteStore(paths.configDb);
+  await store.commit([], [{ path: 'storage.cfg', text: 'dir: nas\n\tpath /nas\n\tshared 1\n' }]);
+  const disks = [
+    'scsi0: nas:100/vm-100-disk-0.raw',
+    'ide2: nas:iso/a.iso,media=cdrom\nscsi0: local:101/vm-101-disk-0.raw',
+  ];
+  for (const [index, disk] of disks.entries())
+    await registerGuest(store, 'qemu', 'pve1', 100 + index, `onboot: 1\n${disk}\n`, 'test');
+  await store.close();
+  const start = async () => {
+    await markRestored(paths.root);
+    await reviseRestoredDocuments(paths, { warn() {} });
+    const restored = openSqliteStore(paths.configDb);
+    const flags = [100, 101].map((vmid) => guestProperties(restored, 'qemu', 'pve1', vmid).onboot);
+    await update(restored, guestPath('qemu', 'pve1', 100), (text = '') =>
+      text.replace('onboot: 0', 'onboot: 1'),
+    );
+    await restored.close();
+    return flags;
+  };
+  await markNodeRestored(paths.root);
+  expect(await start()).toEqual(['0', '1']);
+  expect(await start()).toEqual(['1', '1']);
+}, 60_000);
 
 test.each([
   ['at the end', ''],

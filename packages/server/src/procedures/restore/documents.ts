@@ -4,16 +4,22 @@
  */
 
 import { messageOf } from '@ryokan/api/errors.ts';
-import { takeOverGuest } from '../../backup/core/ownership.ts';
+import { instanceOf, takeOverGuest } from '../../backup/core/ownership.ts';
 import { isRestored, nodeRestoredAt, removeRestoreMark } from '../../config-store/backup-files.ts';
 import { identifyDocument } from '../../config-store/catalog/catalog.ts';
 import { restoreTimeWrite } from '../../config-store/documents/restore-time.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';
-import { usedVmids } from '../../guests/core/guest-store.ts';
+import { salvageConfigFile } from '../../guests/core/config/config-file.ts';
+import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
+import { identityOf } from '../../guests/core/identity.ts';
+import { attachedVolumesIn } from '../../guests/core/owned-volumes.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
 import type { Logger } from '../../host/log.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import { isShared, parseStorageConfig, storageConfigPath } from '../../storage/core/config/storage-config.ts';
 import { InheritedVolumes } from '../../storage/deletion/inherited-volumes.ts';
+import { withoutOnboot } from '../join/removed-node-guests.ts';
 
 /** Must run before the daemon opens the store, and after a store that was restored for the cluster is detached. */
 export async function reviseRestoredDocuments(paths: DataPaths, log: Pick<Logger, 'warn'>): Promise<void> {
@@ -47,13 +53,34 @@ async function takeOverGuests(
 ): Promise<void> {
   const restoredAtMs = nodeRestoredAt(paths.root);
   if (restoredAtMs === undefined) return;
-  for (const vmid of usedVmids(store))
+  for (const vmid of usedVmids(store)) {
+    await resetOnboot(store, vmid, restoredAtMs, log);
     await takeOverGuest(store, vmid, restoredAtMs).catch((error: unknown) =>
       log.warn(
         { vmid, reason: messageOf(error) },
         'a restored guest is taken over only with its next backup',
       ),
     );
+  }
+}
+
+/** In a drill, the original node still runs the guest on the same shared disks. */
+async function resetOnboot(
+  store: ConfigStore,
+  vmid: number,
+  restoredAtMs: number,
+  log: Pick<Logger, 'warn'>,
+): Promise<void> {
+  const owner = guestOwner(store, vmid);
+  const doc = owner && store.get(guestPath(owner.type, owner.node, vmid));
+  if (!owner || !doc || withoutOnboot(doc.text) === doc.text) return;
+  const { properties } = salvageConfigFile(doc.text).file;
+  if (instanceOf(identityOf(properties)) >= restoredAtMs) return;
+  const shared = parseStorageConfig(store.get(storageConfigPath)?.text ?? '').storages.filter(isShared);
+  const volumes = attachedVolumesIn(properties, guestDrivers[owner.type].config);
+  if (!volumes.some(({ volid }) => shared.some(({ storage }) => volid.startsWith(`${storage}:`)))) return;
+  await store.commit([], [{ path: doc.path, text: withoutOnboot(doc.text) }], { author: 'restore-config' });
+  log.warn({ vmid }, 'a restored guest has a disk on a shared storage, so it no longer starts at boot');
 }
 
 function* cancellations(store: ConfigStore): Iterable<Write & { readonly what: string }> {
