@@ -171,11 +171,12 @@ test('drops the documents on a node that leaves, and recovers them from its copi
   await node.cli(['pvecm', 'leave']);
   const read = () => node.cli(['pvesh', 'get', '/nodes/pve3/ceph/cfg/raw']);
   await expect(read()).rejects.toThrow('not initialized');
+  await expect(node.cli(['pveceph', 'init'])).rejects.toThrow('has no daemons on this node');
   // The safety checks still see daemons that the configuration does not know.
   await lab.run('pve3', ['mkdir', '-p', '/var/lib/ceph/mds/ceph-left']);
   expect(await node.cli(['pvesh', 'get', '/nodes/pve3/ceph/daemons'])).toContain('left');
-  await lab.run('pve3', ['rmdir', '/var/lib/ceph/mds/ceph-left']);
   await node.cli(['pveceph', 'init']);
+  await lab.run('pve3', ['rmdir', '/var/lib/ceph/mds/ceph-left']);
   expect(fsidIn(await read())).toBe(fsid);
 }, 300_000);
 

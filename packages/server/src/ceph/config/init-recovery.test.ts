@@ -15,11 +15,9 @@ import * as localFiles from './local-files.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
-const unreachableCeph = 'echo "RADOS timed out" >&2; exit 1';
-
 /** Returns a node without daemons that has only the copies in /etc/ceph, as after a leave or a restore. */
-async function nodeWithCopies(cephScript: string) {
-  fakeCeph(cephScript);
+async function nodeWithCopies() {
+  fakeCeph('echo one');
   const store = new MemoryStore();
   const services = { ...(await managedNode()), store };
   const copy = new CephConf('[global]\nfsid = one\nmon_host = 192.0.2.1\n');
@@ -37,20 +35,21 @@ async function nodeWithCopies(cephScript: string) {
   };
 }
 
-it('recovers the cluster in /etc/ceph if it responds', async () => {
-  const { init, fsid } = await nodeWithCopies('echo one');
+it('recovers the cluster in /etc/ceph on a node with daemons', async () => {
+  const { init, fsid } = await nodeWithCopies();
+  vi.spyOn(daemons, 'localDaemons').mockReturnValue([{ type: 'mon', id: 'pve1' }]);
   await init();
   expect(fsid()).toBe('one');
 });
 
-it('does not replace the cluster in /etc/ceph if it does not respond', async () => {
-  const { init, fsid } = await nodeWithCopies(unreachableCeph);
-  await expect(init()).rejects.toThrow('does not respond');
+it('neither joins nor replaces the cluster in /etc/ceph on a node without daemons', async () => {
+  const { init, fsid } = await nodeWithCopies();
+  await expect(init()).rejects.toThrow('has no daemons on this node');
   expect(fsid()).toBeUndefined();
 });
 
 it('replaces the cluster in /etc/ceph if it was purged', async () => {
-  const { store, init, fsid } = await nodeWithCopies(unreachableCeph);
+  const { store, init, fsid } = await nodeWithCopies();
   await update(store, purgedPath, () => 'one\n');
   await init();
   expect(fsid()).toHaveLength(36);

@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { managesMachine } from '../../host/process/systemd.ts';
 import type { CephServices } from '../ceph-services.ts';
-import { cephAttempt, cephQuery, isCephUnreachable } from '../command.ts';
+import { cephQuery } from '../command.ts';
 import { localDaemons } from '../daemons/daemon.ts';
 import { labTuning } from '../lab-tuning.ts';
 import { withCephLock } from '../lock.ts';
@@ -101,26 +101,18 @@ async function recoverDocuments(
   const conf = readLocalCopy();
   const adminKeyring = readTextIfPresent(localCephFiles.adminKeyring);
   if (!conf || !adminKeyring || !hasMonitors(conf) || isPurged(store, fsidOf(conf))) return undefined;
-  if (!isSameCluster && localDaemons().length === 0) await assertCopiedClusterResponds();
+  // Such a node has usually left its cluster, whose other nodes still manage that Ceph.
+  if (!isSameCluster && localDaemons().length === 0)
+    throw new RyokanError(
+      'state',
+      msg`[ceph.copiedClusterWithoutDaemons] /etc/ceph describes a Ceph cluster that has no daemons on this node, as after the node has left its cluster. To create a new one, first move ceph.conf and ceph.client.admin.keyring out of /etc/ceph. To recover a lost configuration, run 'pveceph init' on a node with Ceph daemons`,
+    );
   const crashKeyring = readTextIfPresent(localCephFiles.crashKeyring);
   return {
     [cephDocuments.conf]: conf.toString(),
     [cephDocuments.adminKeyring]: adminKeyring,
     ...(crashKeyring ? { [cephDocuments.crashKeyring]: crashKeyring } : {}),
   };
-}
-
-/** A cluster that does not respond may still exist: after a leave or a restore, the firewall can block it. */
-async function assertCopiedClusterResponds(): Promise<void> {
-  try {
-    if ((await cephAttempt(['fsid'])).code === 0) return;
-  } catch (error) {
-    if (!isCephUnreachable(error)) throw error;
-  }
-  throw new RyokanError(
-    'state',
-    msg`[ceph.copiedClusterUnreachable] the Ceph cluster in /etc/ceph on this node does not respond. To recover its configuration, run 'pveceph init' on a node with Ceph daemons. To create a new cluster instead, first move ceph.conf and ceph.client.admin.keyring out of /etc/ceph`,
-  );
 }
 
 async function createDocuments(services: CephServices, options: InitOptions): Promise<Documents> {

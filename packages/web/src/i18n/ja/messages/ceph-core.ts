@@ -30,8 +30,8 @@ export const cephCore = {
   'ceph.creatingMonitor': '{0} を {1} に作成しています',
   'ceph.daemonExists': '{0} はすでに存在します。',
   'ceph.destroyingDaemon': '{0} を削除しています',
-  'ceph.copiedClusterUnreachable':
-    "このノードの /etc/ceph に設定されている Ceph クラスタが応答しません。その設定を復元するには、Ceph のデーモンがあるノードで 'pveceph init' を実行してください。新しいクラスタを作成する場合は、先に ceph.conf と ceph.client.admin.keyring を /etc/ceph の外に移動してください。",
+  'ceph.copiedClusterWithoutDaemons':
+    "/etc/ceph に設定されている Ceph クラスタのデーモンが、このノードにはありません。ノードがクラスタから離脱した場合などに起こります。新しいクラスタを作成するには、先に ceph.conf と ceph.client.admin.keyring を /etc/ceph の外に移動してください。失われた設定を復旧するには、Ceph のデーモンがあるノードで 'pveceph init' を実行してください。",
   'ceph.didNotJoin':
     '{0} がクラスタに参加しませんでした。/var/log/ceph/ceph-{1}.log、ファイアウォール、時刻を確認してから、もう一度作成するか削除してください。',
   'ceph.firstMonitorIncomplete':
