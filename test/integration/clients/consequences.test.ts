@@ -216,3 +216,15 @@ test('lets the only administrator lock herself out only if root can log in', asy
     for (const refusal of refusals) await expect(admin.call(...request)).rejects.toMatchObject(refusal);
   }
 });
+
+test('names a guest that a change of its tags or its pool takes out of a backup job', async () => {
+  await admin.call('POST', '/pools', { poolid: 'backed-up' });
+  await createVm(190, 'shop', { tags: 'prod', pool: 'backed-up' });
+  for (const selection of [{ tags: 'prod' }, { pool: 'backed-up' }])
+    await admin.call('POST', '/cluster/backup', { schedule: 'yearly', storage: 'local', ...selection });
+  const lost = ['backup of VM 190 (shop)'];
+  expect(broken(await dryRun('PUT', vm(190, '/config'), { tags: 'test' }))).toEqual(lost);
+  expect(broken(await dryRun('PUT', '/pools', { poolid: 'backed-up', vms: 190, delete: 1 }))).toEqual(lost);
+  expect(broken(await dryRun('PUT', vm(190, '/config'), { tags: 'prod;test' }))).toEqual([]);
+  expect(broken(await dryRun('DELETE', vm(190)))).toEqual([]);
+});

@@ -55,6 +55,9 @@ const mayDestroy = ({ verb, path, params: declared }: Target, params: ParamValue
   (verb === 'DELETE' ||
     /\/(?:rollback|snapshot|clone|unlink|migrate|template|restore[\w-]*)$/.test(path) ||
     (verb === 'PUT' && 'content' in params) ||
+    // Backup jobs select guests by their tags and pools.
+    (path.endsWith('/config') && 'tags' in params) ||
+    'allow-move' in params ||
     (path === '/nodes/{node}/status' && params.command === 'reboot') ||
     ['force', 'delete', 'disable'].some((name) => name in params));
 

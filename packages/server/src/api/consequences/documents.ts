@@ -11,6 +11,7 @@ import { parseSections, type Section, sectionValue } from '../../config-store/do
 import type { DocumentChange, PlannedConsequence } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { accessConsequences, seesAccess, userName } from './access.ts';
+import { lostBackupJobs } from './backup-jobs.ts';
 import {
   bridgeDependents,
   contentDependents,
@@ -88,13 +89,14 @@ export function documentConsequences(
   store: ConfigStore,
   changes: readonly DocumentChange[],
 ): PlannedConsequence[] {
-  return changes.flatMap((change) => {
+  const ofDocuments = changes.flatMap((change) => {
     if (change.path === userCfg) return accessConsequences(change);
     const kind = Object.hasOwn(sectionKinds, change.path) && sectionKinds[change.path];
     return kind
       ? [...sectionConsequences(store, kind, change), ...(kind.changeDependents?.(store, change) ?? [])]
       : [];
   });
+  return [...ofDocuments, ...lostBackupJobs(store, changes)];
 }
 
 function sectionConsequences(

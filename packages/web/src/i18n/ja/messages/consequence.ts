@@ -10,6 +10,7 @@ export const consequence = {
   'consequence.haRule': "HA ルール '{0}'",
   'consequence.job': "ジョブ '{0}'",
   'consequence.leavesClass': 'クラスのゲストにアクセスできなくなります',
+  'consequence.leavesJob': "ジョブ '{0}' の対象から外れます",
   'consequence.linkedClone': 'リンククローンです',
   'consequence.mapping': "マッピング '{0}'",
   'consequence.network': "ネットワーク '{0}'",

@@ -237,6 +237,8 @@ function TagDialog({ guests: selected, onClose }: Props) {
       ready={typedTags(`${added};${removed}`).length > 0}
       checks={skipped}
       onClose={onClose}
+      // Only the removal of a tag can take a guest out of a backup job.
+      preview={typedTags(removed).some((tag) => tagsIn(guests).includes(tag))}
       {...submitProps(guests, tagOperation(typedTags(added), typedTags(removed)))}
     >
       <TextField
@@ -279,6 +281,7 @@ function PoolDialog({ guests: selected, onClose }: Props) {
       ready={pool !== ''}
       checks={skipped}
       onClose={onClose}
+      preview={pool !== ''}
       {...submitProps(guests, poolOperation(pool === noPool ? '' : pool))}
     >
       <SelectField
