@@ -168,7 +168,7 @@ const requiresAutoRebalance = { requires: 'ha-auto-rebalance' };
  */
 export const clusterOptionFields = {
   'consent-text': Optional(
-    Type.String({ maxLength: 65536, description: 'Consent text shown before the login.' }),
+    Type.String({ maxLength: 65536, description: 'Stored for other API clients; has no effect.' }),
   ),
   crs: Optional(
     PropertyString(
@@ -241,9 +241,7 @@ export const clusterOptionFields = {
       description: 'Migration settings.',
     }),
   ),
-  migration_unsecure: Optional(
-    Type.Boolean({ description: 'Deprecated: use migration. Ignored if migration is also set.' }),
-  ),
+  migration_unsecure: Optional(Type.Boolean({ description: 'Has no effect; use migration.' })),
   notify: Optional(
     PropertyString(
       Type.Object({

@@ -174,9 +174,8 @@ export const storageOptions = {
   bwlimit: Optional(PropertyString(BandwidthLimit, { description: 'Bandwidth limits.' })),
   is_mountpoint: Optional(
     Type.String({
-      default: 'no',
       description:
-        'Path that must be a mount point, or `yes` for the storage path. Otherwise the storage is offline.',
+        'Path that must be a mount point, or `yes` for the storage path. Otherwise the storage is offline. A new storage of a single node gets `yes` if its path is a mount point.',
     }),
   ),
   'create-base-path': Optional(

@@ -159,7 +159,7 @@ const optionFields = {
   ...guestOptionFields,
   ...clusterOptionFields,
   keyboard: Optional(Enum(keyboards, { description: 'Default keyboard layout of consoles.' })),
-  language: Optional(Enum(languages, { description: 'Default language of the Web UI.' })),
+  language: Optional(Enum(languages, { description: 'Stored for other API clients; has no effect.' })),
   console: Optional(Enum(['applet', 'vv', 'html5', 'xtermjs'])),
   description: Optional(
     Type.String({ confidential: true, maxLength: 65536, description: 'Notes of the datacenter.' }),

@@ -86,7 +86,8 @@ export const qemuMigrate = defineMethod({
     ),
     force: Optional(
       Type.Boolean({
-        description: 'Accepted for compatibility; local devices always prevent a live migration.',
+        description:
+          'Migrate a stopped virtual machine although it uses disks or devices of this node. They are not copied, and the same path may be another device on the target. Only for root@pam.',
       }),
     ),
     'with-conntrack-state': Optional(
