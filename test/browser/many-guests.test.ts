@@ -53,16 +53,18 @@ async function submit(summary: string): Promise<string[]> {
   return dialog().locator('tbody tr').allTextContents();
 }
 
-const lockedGuestFails = [/^VM 101.*Failed.*locked/, /^VM 100 \(経理サーバ\)OK/, /^VM 102.*OK/].map((row) =>
-  expect.stringMatching(row),
-);
+async function submitWithoutLockedGuest(): Promise<void> {
+  await dialog().getByText('Skipped: VM 101').waitFor();
+  const rows = [/^VM 100 \(経理サーバ\)OK/, /^VM 102.*OK/].map((row) => expect.stringMatching(row));
+  expect(await submit('finished for 2 guests')).toEqual(rows);
+}
 
 test('changes the tags of a range of guests and keeps their other tags', async () => {
   await openBulkAction('Tags');
   await page.getByLabel('Tags to add').fill('Exam');
   await page.getByLabel('Tags to remove').fill('old');
   await screenshot(page, 'bulk-tags');
-  expect(await submit('failed for 1 of 3 guests')).toEqual(lockedGuestFails);
+  await submitWithoutLockedGuest();
   expect(await configOf(100)).toMatchObject({ tags: 'exam;web', name: 'web-100', description: 'notes' });
   expect(await configOf(103)).toMatchObject({ tags: 'old;web' });
 });
@@ -70,13 +72,13 @@ test('changes the tags of a range of guests and keeps their other tags', async (
 test('takes a snapshot of each guest that is not locked', async () => {
   await openBulkAction('Snapshot');
   await page.fill('#snapname', 'before');
-  expect(await submit('failed for 1 of 3 guests')).toEqual(lockedGuestFails);
+  await submitWithoutLockedGuest();
   expect(await configOf(102)).toMatchObject({ parent: 'before' });
 });
 
 test('backs up guests with a result for each, and restores the display name', async () => {
   await openBulkAction('Backup');
-  expect(await submit('failed for 1 of 3 guests')).toEqual(lockedGuestFails);
+  await submitWithoutLockedGuest();
   await screenshot(page, 'bulk-results');
   const [backup] = await admin.get<{ volid: string }[]>(
     `${node.path}/storage/local/content?content=backup&vmid=100`,
