@@ -44,7 +44,7 @@ export const serverModules: readonly string[] = [
   'metrics',
   'standby',
   'import',
-  'power-jobs',
+  'owned-jobs',
   'classes',
   'guest-updates',
   'launch',

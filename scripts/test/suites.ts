@@ -129,7 +129,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   storage: ['test/integration/storage/', ...server('storage', 'import')],
   vm: [
     'test/integration/vm/',
-    ...server('guests', 'console', 'snapshot-jobs', 'power-jobs', 'guest-updates'),
+    ...server('guests', 'console', 'snapshot-jobs', 'owned-jobs', 'guest-updates'),
   ],
 };
 

@@ -46,3 +46,15 @@ test('tries an update on the chosen guest, and rolls it back from its row', { ti
   await expect.poll(() => site.served('trial'), { timeout: 120_000, interval: 1000 }).toBe(1);
   expect(await site.served('shop')).toBe(1);
 });
+
+test('shows the guests of an update job in the order of its run', { timeout }, async () => {
+  await site.ryokan('update-job add weekly --vmid 101,100 --schedule 2099-01-01');
+  expect(await site.ryokan('update-job list')).toContain('101,100');
+  const { page } = await openPage(browser);
+  await logInByForm(page, site.node);
+  await page.goto(`${site.node.url}/datacenter/update-jobs`);
+  const row = page.getByRole('row').filter({ hasText: '101 → 100' });
+  await row.getByRole('button', { name: /weekly/ }).click();
+  await page.getByRole('menuitem', { name: 'Edit' }).click();
+  await page.getByRole('dialog').getByText('101 → 100').waitFor();
+});

@@ -45,8 +45,7 @@ test('brings a good update to all ten with one command, and keeps changed files'
   await site.shell('vm', 'echo mine >/etc/notes.conf');
   const { code, stderr } = await site.attempt(`update ${guests.join(' ')}`);
   expect(code, stderr).toBe(0);
-  // Only the first guest tries the update, so the run does not wait for the watch of the second.
-  expect(stderr).toMatch(/\(web1\): updated.*updating .*\(web2\).*updating .*\(web3\).*\(web2\): updated/s);
+  expect(stderr).toMatch(/\(web1\): updated.*updating .*\(web2\).*\(web2\): updated.*updating .*\(web3\)/s);
   expect(await versions()).toEqual(guests.map(() => 2));
   expect(await site.shell('vm', 'cat /etc/notes.conf')).toBe('mine\n');
   expect(await site.rows()).toMatchObject(guests.map(() => ({ state: 'current', updates: 0 })));

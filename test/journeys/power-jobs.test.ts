@@ -59,6 +59,24 @@ test('fails, and leaves a VM running that ignores the shutdown', { timeout }, as
   expect(await running()).not.toContain('deaf');
 });
 
+test('names a guest for which the owner has lost the permission, and starts the others', {
+  timeout,
+}, async () => {
+  const kim = await journey.addUser('kim@pve');
+  await ryokan('pveum acl modify / --users kim@pve --roles Administrator');
+  await ryokan('stop wiki');
+  const job = { id: 'both', action: 'start', vmid: '101,100', schedule: '2099-01-01' };
+  await kim.call('POST', '/cluster/jobs/power', job);
+  await kim.call('PUT', '/cluster/jobs/power/both', { schedule: soon() });
+  await ryokan('pveum acl modify /vms/101 --users kim@pve --roles NoAccess');
+  await waitForResult('both').toBe('failed');
+  expect(await running()).toEqual(['wiki']);
+  const { runs } = await journey.json<{ runs: { nodes: { upid: string }[] }[] }>('power-job show both');
+  expect(await ryokan(`pvenode task log ${runs[0]?.nodes[0]?.upid}`)).toMatch(
+    /Guest 101: .*Permission check/,
+  );
+});
+
 test('lets a teacher schedule only her class, for as long as she has an account', { timeout }, async () => {
   const sato = await journey.addUser('sato@pve');
   await ryokan('pveum user add ann@pve');
@@ -76,10 +94,16 @@ test('lets a teacher schedule only her class, for as long as she has an account'
   await waitForResult('lesson').toBe('ok');
   expect(await running()).toHaveLength(2);
   expect(await sato.get(path)).toMatchObject([{ id: 'lesson', owner: 'sato@pve' }]);
+  await sato.call('POST', '/cluster/jobs/update', {
+    id: 'lesson-updates',
+    class: 'linux',
+    schedule: '2099-01-01',
+  });
+  expect(await sato.get('/cluster/jobs/update')).toMatchObject([{ class: 'linux', owner: 'sato@pve' }]);
   await sato.call('PUT', `${path}/lesson`, { action: 'shutdown', schedule: soon() });
   await ryokan('pveum user modify sato@pve --enable 0');
   await waitForResult('lesson').toBe('failed');
   expect(await running()).toHaveLength(2);
   await ryokan('class remove linux --yes');
-  expect(await ryokan('power-job list')).not.toContain('lesson');
+  for (const type of ['power', 'update']) expect(await ryokan(`${type}-job list`)).not.toContain('lesson');
 });

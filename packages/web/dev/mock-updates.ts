@@ -160,7 +160,15 @@ function updateJobs() {
   const runs = [
     { id: 'weekly', time: hoursAgo(3), status: 'ok', nodes: [{ node: 'pve1', status: 'ok', guests: 2 }] },
   ];
-  const options = { all: 0, vmid: '101,100', enabled: 1, reboot: 1, 'check-only': 0, digest: 'abc' };
+  const options = {
+    all: 0,
+    vmid: '101,100',
+    enabled: 1,
+    reboot: 1,
+    'check-only': 0,
+    editable: 1,
+    digest: 'abc',
+  };
   return [{ ...options, id: 'weekly', schedule: 'sun 04:00', 'next-run': hoursAgo(-48), runs }];
 }
 

@@ -100,6 +100,7 @@ export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> =
   'lxc.tunnelSocket': { status: 403, reason: 'the ticket of the tunnel says who may have it' },
   'qemu.tunnelSocket': { status: 403, reason: 'the ticket of the tunnel says who may have it' },
   'powerJob.get': { status: 403, reason: checkedInHandler },
+  'updateJob.get': { status: 403, reason: checkedInHandler },
   'replication.job': { status: 403, reason: checkedInHandler },
   'nodes.replication.status': { status: 403, reason: checkedInHandler },
   'nodes.replication.log': { status: 403, reason: checkedInHandler },

@@ -97,6 +97,15 @@ describe('the update of guests', { timeout }, () => {
     await expect
       .poll(doctor, { timeout: 90_000, interval: 2000 })
       .toMatch(/last update of .*one.* has failed/);
+  });
+
+  test('offers the rollback only to a user who may roll that guest back', async () => {
+    await site.ryokan('pveum user add bob@pve');
+    await site.ryokan('pveum acl modify /vms/100 --users bob@pve --roles PVEVMUser');
+    const { 'full-tokenid': id, value } = await json('pveum user token add bob@pve ci --privsep 0');
+    const rows = await tokenSession(site.node.url, `${id}=${value}`).call('GET', '/cluster/guest-updates');
+    expect(rows).toEqual([expect.not.objectContaining({ snapshot: expect.anything() })]);
+    expect(await site.rowOf('one')).toHaveProperty('snapshot');
     await site.ryokan('updates one --accept');
   });
 

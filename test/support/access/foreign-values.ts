@@ -168,6 +168,8 @@ export const references: Readonly<Record<string, Reference>> = {
   // Tested with a teacher in test/journeys/power-jobs.test.ts.
   'powerJob.create:class': notOwned,
   'powerJob.update:class': notOwned,
+  'updateJob.create:class': notOwned,
+  'updateJob.update:class': notOwned,
   'nodes.sdn.trial:run': notOwned,
   'nodes.sdn.trial:running-config': notOwned,
   // Tested with a limited user in test/integration/vm/launch.test.ts.

@@ -41,3 +41,13 @@ it('pveum quota list prints a row for each limit, and the end as a date', () => 
     /a +disk \(GiB\) +2.5 +9 +6.5\s+b +2027-03-31/,
   );
 });
+
+it.each(['power', 'snapshot', 'update'])('%s-job show prints the runs as a table', (type) => {
+  const runs = [
+    { time: 1_800_000_000, nodes: [{ node: 'pve1', status: 'failed', guests: 2, problem: 'no quorum' }] },
+  ];
+  const context = { session: { output: {} }, method: { result: {} } } as PresenterContext;
+  expect(presenterOf(`ryokan ${type}-job show`)?.({ id: 'nightly', runs }, context)).toMatch(
+    /^id: nightly\n\n2027-01-1\d [\d:]+ +pve1 +failed +2 +no quorum\n$/,
+  );
+});

@@ -254,6 +254,22 @@ const joinCheck: Presenter = (data) => {
     .join('\n');
 };
 
+/** Prints the options of a job, and its runs as a table with one row per node. */
+const jobWithRuns: Presenter = (data, { session: { output }, method }) => {
+  if (!isRecord(data) || !Array.isArray(data.runs)) return undefined;
+  const { runs, ...options } = data;
+  const rows = (runs as { time: number; nodes: Row[] }[]).flatMap(({ time, nodes }) =>
+    nodes.map((node) => ({ ...node, time: localTime(time) })),
+  );
+  const runTable = resultText(
+    rows,
+    { kind: 'list' },
+    ['time', 'node', 'status', 'guests', 'problem'],
+    output,
+  );
+  return [resultText(options, method.result, undefined, output), runTable].filter(Boolean).join('\n');
+};
+
 const asJson: Presenter = (data) => `${JSON.stringify(data, null, 3)}\n`;
 
 const presentersByCommand: Readonly<Record<string, Presenter>> = {
@@ -295,6 +311,9 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pvenode task log': logLines,
   'ha-manager config': sectionLines('sid', (sid) => sid),
   'ha-manager groupconfig': sectionLines('group', (group) => `group: ${group}`),
+  'ryokan power-job show': jobWithRuns,
+  'ryokan snapshot-job show': jobWithRuns,
+  'ryokan update-job show': jobWithRuns,
   'ryokan network status': networkStatus,
   'ryokan sdn create': sdnCreated,
   'ryokan sdn set': sdnChanged,

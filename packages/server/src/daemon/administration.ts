@@ -25,11 +25,10 @@ import { clusterUpdateHandlers } from '../api/handlers/cluster/cluster-update.ts
 import { selftestHandlers } from '../api/handlers/cluster/selftest.ts';
 import { classHandlers } from '../api/handlers/guests/classes.ts';
 import { guestUpdateTaskHandlers } from '../api/handlers/guests/guest-updates.ts';
-import { powerJobTaskHandlers } from '../api/handlers/guests/power-jobs.ts';
+import { ownedJobTaskHandlers } from '../api/handlers/guests/owned-jobs.ts';
 import { quotaHandlers } from '../api/handlers/guests/quotas.ts';
 import { rescanHandlers } from '../api/handlers/guests/rescan.ts';
 import { stackHandlers } from '../api/handlers/guests/stacks.ts';
-import { updateJobTaskHandlers } from '../api/handlers/guests/update-jobs.ts';
 import { lxcImageHandler } from '../api/handlers/lxc/lxc-image.ts';
 import { adoptionHandlers } from '../api/handlers/migration/adoption.ts';
 import { importAssistantHandlers } from '../api/handlers/migration/import-assistant.ts';
@@ -73,7 +72,6 @@ export function administrationHandlers(table: HandlerTable, services: Services):
   lxcImageHandler(table, services);
   stackHandlers(table, services);
   guestUpdateTaskHandlers(table, services);
-  updateJobTaskHandlers(table, services);
   acmeHandlers(table, services);
   certificateHandlers(table, services);
   cephSetupHandlers(table, services);
@@ -100,7 +98,7 @@ export function administrationHandlers(table: HandlerTable, services: Services):
   rehearsalHandlers(table, services);
   quotaHandlers(table, services);
   classHandlers(table, services);
-  powerJobTaskHandlers(table, services);
+  ownedJobTaskHandlers(table, services);
   siteReleaseHandler(table, services);
   remoteMigrationTaskHandlers(table, services);
   sdnTaskHandlers(table, services);

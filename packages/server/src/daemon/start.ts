@@ -18,7 +18,6 @@ import { superviseHolds } from '../ceph/safety/supervisor.ts';
 import { membersPath } from '../cluster/members-document.ts';
 import { detachRestored } from '../cluster/restored-cluster.ts';
 import { backUpDaily, prepareConfigDb } from '../config-store/backups.ts';
-import { updateJobType } from '../guest-updates/jobs.ts';
 import { watchNatBridge } from '../guests/network/nat-watch.ts';
 import { watchPortForwards } from '../guests/network/port-routing.ts';
 import { watchDeviceAccess } from '../guests/qemu/resources/device-watch.ts';
@@ -52,7 +51,8 @@ import { upsPollMs } from '../node/ups/watch.ts';
 import { startTokenRenewal } from '../notifications/mail/oauth-login.ts';
 import { startSystemMail } from '../notifications/mail/system-mail.ts';
 import { Outbox } from '../notifications/outbox.ts';
-import { powerJobType } from '../power-jobs/schedule.ts';
+import { jobKinds } from '../owned-jobs/kinds.ts';
+import { ownedJobType } from '../owned-jobs/schedule.ts';
 import { reviseRestoredDocuments } from '../procedures/restore/documents.ts';
 import { keepReplacedKeys } from '../procedures/restore/keys.ts';
 import { correctRestoredOwners } from '../procedures/restore/owners.ts';
@@ -240,10 +240,9 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
           withRunRecords(services, realmSyncJobType(services.tasks)),
           backupJobType(services),
           snapshotJobType(services),
-          powerJobType(services),
+          ...jobKinds.map((kind) => ownedJobType(services, kind)),
           standbyJobType(services),
           rehearsalJobType(services),
-          updateJobType(services),
         ],
         log,
       ),

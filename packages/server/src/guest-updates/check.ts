@@ -12,6 +12,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { findNewerImages } from './images.ts';
 import { type PendingPackages, parseReport } from './packages/report.ts';
 import { type GuestWork, runStep, unsupportedSystem } from './packages/step.ts';
+import { isRefusal } from './permissions.ts';
 import { type Checked, failedCheck, nowSeconds, saveState } from './state.ts';
 
 export type GuestKind = 'system' | 'application' | 'stack';
@@ -38,6 +39,7 @@ export async function attemptCheck<Found>(
     return { found: await find(), time: nowSeconds() };
   } catch (error) {
     signal.throwIfAborted();
+    if (isRefusal(error)) throw error;
     return failedCheck(textOf(error));
   }
 }
@@ -58,7 +60,13 @@ export async function checkGuest(
   const images =
     kind === 'system' || !client
       ? undefined
-      : await attemptCheck(task, () => findNewerImages(services, client, vmid, task.signal));
+      : await attemptCheck(task, () => findNewerImages(services, client, vmid, task.signal)).catch(
+          (error: unknown) => {
+            // The images of a stack are known only now, and its packages have been checked.
+            if (!packages || !isRefusal(error)) throw error;
+            return void task.warn(textOf(error));
+          },
+        );
   await saveState(services.store, vmid, { ...(packages && { packages }), ...(images && { images }) });
   if (packages?.found)
     task.log(msg`[patch.packagesPending] pending package updates: ${packages.found.count}`);

@@ -8,6 +8,7 @@ import { loadGuest } from '../guests/guest.ts';
 import type { LaunchTask } from '../launch/steps.ts';
 import { waitUntilIdle } from '../snapshot-jobs/reservation.ts';
 import { kindOf } from './check.ts';
+import { isRefusal } from './permissions.ts';
 import { type LastUpdate, nowSeconds, readState, saveState, unresolvedUpdate } from './state.ts';
 import { type SystemUpdateRequest, updateSystem } from './system.ts';
 import { snapshotLifetime } from './way-back.ts';
@@ -51,14 +52,17 @@ async function updateImages(
     result,
     ...withTexts({ problem }),
   });
-  const { images } = readState(store, vmid);
+  const { images, last } = readState(store, vmid);
   await saveState(store, vmid, { last: outcome('running') });
   try {
     // For an application, `wait` is a time that always passes, and not a limit.
     if (isStack) await task.step(stackApply, { vmid, pull: true, ...(waitSeconds && { wait: waitSeconds }) });
     else await task.step(lxcUpdateImage, { vmid, expire: snapshotLifetime });
   } catch (error) {
-    await saveState(store, vmid, { images, last: outcome('failed', textOf(error)) });
+    await saveState(store, vmid, {
+      images,
+      last: isRefusal(error) ? last : outcome('failed', textOf(error)),
+    });
     throw error;
   }
   await saveState(store, vmid, { images: { time: nowSeconds(), found: [] }, last: outcome('ok') });

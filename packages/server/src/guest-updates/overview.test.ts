@@ -15,7 +15,7 @@ const rowOf = (state: UpdateState, guest: Partial<LiveGuest> = {}) =>
       kind: 'system',
       status: 'running',
       uptime: 30 * day,
-      hasSnapshot: () => true,
+      canRollBackTo: () => true,
       isTaskRunning: () => false,
       ...guest,
     },
@@ -51,5 +51,5 @@ test('shows an update whose task has died as failed, with its way back', () => {
   const last = { time: now, upid: 'UPID', result: 'running', snapshot: 'before' } as const;
   expect(rowOf({ last }, { isTaskRunning: () => true }).state).toBe('updating');
   expect(rowOf({ last })).toMatchObject({ state: 'failed', snapshot: 'before' });
-  expect(rowOf({ last }, { hasSnapshot: () => false })).not.toHaveProperty('snapshot');
+  expect(rowOf({ last }, { canRollBackTo: () => false })).not.toHaveProperty('snapshot');
 });

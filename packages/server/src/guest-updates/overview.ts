@@ -10,7 +10,7 @@ export interface LiveGuest {
   /** `unknown` if the guest's node is offline. */
   readonly status: string | undefined;
   readonly uptime: number | undefined;
-  hasSnapshot(name: string): boolean;
+  canRollBackTo(name: string): boolean;
   isTaskRunning(upid: string): boolean;
 }
 
@@ -55,7 +55,8 @@ export function updateRow(stored: UpdateState, guest: LiveGuest, now: number): R
     state = 'failed';
     failure = textIn(last, 'problem') ?? interrupted;
   }
-  const snapshot = failure && last?.snapshot && guest.hasSnapshot(last.snapshot) ? last.snapshot : undefined;
+  const snapshot =
+    failure && last?.snapshot && guest.canRollBackTo(last.snapshot) ? last.snapshot : undefined;
   return {
     kind,
     state,

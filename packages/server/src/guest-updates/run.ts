@@ -26,11 +26,10 @@ import { kindOf, notRunning } from './check.ts';
 import { hasForeignImages } from './permissions.ts';
 import { lostRunUndo, type Outcome, outcomeText, sendReport } from './report.ts';
 import { readState, unresolvedUpdate } from './state.ts';
-import { watchingNote } from './verdict.ts';
 
 export interface RunRequest extends Omit<ParamsOf<typeof guestUpdatesRun>, 'vms' | 'all'> {
   readonly vmids: readonly number[];
-  /** The user has listed the guests, so none may be skipped: one may be trying the update for the others. */
+  /** The user or the job names the guests, so none may be skipped: one may be trying the update for the others. */
   readonly isListed: boolean;
   readonly jobId?: string;
 }
@@ -42,6 +41,8 @@ const outageSeconds = 900;
 const daemonRestartMs = 60_000;
 
 const foreignImages = msg`[patch.foreignImage] another user can choose the guest's images, so they are updated only if you name the guest`;
+
+const noGuests = msg`[patch.noGuests] no guest is selected`;
 
 const allSkipped = (): RyokanError =>
   new RyokanError('failed', msg`[patch.allSkipped] every selected guest was skipped. See the task log`);
@@ -59,10 +60,6 @@ export class UpdateRun {
   private readonly upids = new Set<string>();
   /** The guests whose update has started, but has no known end. */
   private readonly uncertain = new Set<number>();
-  /** The guests whose update has only its watch left, and has shown no problem in it. */
-  private readonly watched = new Set<number>();
-  /** The packages whose update has passed a whole watch in some guest. */
-  private triedPackages = new Set<string>();
 
   constructor(
     private readonly services: BackupServices,
@@ -77,6 +74,7 @@ export class UpdateRun {
   /** Only finds the pending updates. Fails if a listed guest could not be checked, or if a job could check none. */
   async check(): Promise<void> {
     const { request, task } = this;
+    if (request.vmids.length === 0) return task.warn(noGuests);
     const problems = await this.checkAll();
     for (const [vmid, problem] of problems) this.note(vmid, { kind: 'unknown', reason: problem });
     task.log(
@@ -92,6 +90,7 @@ export class UpdateRun {
 
   async update(): Promise<void> {
     const { services, request } = this;
+    if (request.vmids.length === 0) return this.task.warn(noGuests);
     const order = request.vmids.toSorted(
       (a, b) => Number(this.isUnresolved(b)) - Number(this.isUnresolved(a)),
     );
@@ -101,9 +100,9 @@ export class UpdateRun {
       const problems = await this.checkAll();
       // A listed guest that cannot be updated stops the run before it changes any other.
       const blocked = order.find((vmid) => request.isListed && problems.has(vmid));
-      await this.updateInOrder(blocked === undefined ? order : [blocked], problems);
-      const kinds = [...this.outcomes.values()].map(({ kind }) => kind);
-      if (kinds.length > 0 && kinds.every((kind) => kind === 'skipped')) throw allSkipped();
+      for (const [index, vmid] of (blocked === undefined ? order : [blocked]).entries())
+        await this.updateOne(vmid, index, problems.get(vmid));
+      if (this.outcomes.values().every(({ kind }) => kind === 'skipped')) throw allSkipped();
     } catch (error) {
       failure = textOf(error);
       throw error;
@@ -116,36 +115,6 @@ export class UpdateRun {
 
   private isUnresolved(vmid: number): boolean {
     return unresolvedUpdate(readState(this.services.store, vmid)) !== undefined;
-  }
-
-  /** Returns true if other guests have tried every update that this guest is about to get. */
-  private hasOnlyTriedUpdates(vmid: number): boolean {
-    const { packages, images } = readState(this.services.store, vmid);
-    const { count = 0, names = [] } = packages?.found ?? {};
-    const isTried = count > 0 && count === names.length && this.triedPackages.isSupersetOf(new Set(names));
-    return isTried && !images && !this.isUnresolved(vmid);
-  }
-
-  /** Only the watch of a guest that tries nothing new overlaps with the next updates. Rejects with the first failure. */
-  private async updateInOrder(vmids: readonly number[], problems: Map<number, AnyText>): Promise<void> {
-    const unfinished = new Set<number>();
-    const errors: unknown[] = [];
-    const updates: Promise<unknown>[] = [];
-    for (const [index, vmid] of vmids.entries()) {
-      if (errors.length > 0) break;
-      const mayOverlap = this.hasOnlyTriedUpdates(vmid);
-      unfinished.add(vmid);
-      const update = this.updateOne(vmid, index, problems.get(vmid))
-        .catch((error: unknown) => errors.push(error))
-        .finally(() => unfinished.delete(vmid));
-      updates.push(update);
-      if (!mayOverlap) await update;
-      await waitUntil(() => unfinished.isSubsetOf(this.watched), { intervalMs: 100 });
-    }
-    await Promise.all(updates);
-    if (errors.length === 0) return;
-    if (!this.task.signal.aborted) for (const error of errors.slice(1)) this.task.warn(textOf(error));
-    throw errors[0];
   }
 
   /** Throws if the run must stop. `problem` is the reason why the guest could not be checked. */
@@ -179,7 +148,6 @@ export class UpdateRun {
     const { request, task } = this;
     const problems = new Map<number, AnyText>();
     const note = msg`[patch.checkingGuests] looking for updates`;
-    if (request.vmids.length === 0) task.warn(msg`[patch.noGuests] no guest is selected`);
     task.log(note);
     let done = 0;
     await pLimit(parallelChecks).map(request.vmids, async (vmid) => {
@@ -216,7 +184,7 @@ export class UpdateRun {
     const { services, request, task, client } = this;
     const { vmids, isListed: _isListed, jobId: _jobId, ...options } = request;
     const before = readState(services.store, vmid);
-    const { count = 0, needsReboot = false, names = [] } = before.packages?.found ?? {};
+    const { count = 0, needsReboot = false } = before.packages?.found ?? {};
     try {
       const target = this.targetOf(vmid);
       const kind = kindOf(loadGuest(services, vmid).config.properties);
@@ -229,14 +197,9 @@ export class UpdateRun {
         );
         this.upids.add(upid);
         this.uncertain.add(vmid);
-        await this.follow(vmid, upid, (fraction, note) => {
-          // The next guest may be reporting its progress by now.
-          if (!this.watched.has(vmid))
-            task.progress((index + fraction) / vmids.length, joinTexts([name, note], ': '));
-          if (String(note) === String(watchingNote)) this.watched.add(vmid);
-          else this.watched.delete(vmid);
-        });
-        this.triedPackages = this.triedPackages.union(new Set(names));
+        await this.follow(vmid, upid, (fraction, note) =>
+          task.progress((index + fraction) / vmids.length, joinTexts([name, note], ': ')),
+        );
       }
     } catch (error) {
       task.signal.throwIfAborted();
@@ -262,8 +225,7 @@ export class UpdateRun {
         msg`[patch.oldNode] node '${node}' cannot update guests. Upgrade it first`,
       );
     const kind = kindOf(loadGuest(services, vmid).config.properties);
-    const isChosen = request.isListed && request.jobId === undefined;
-    const images = kind === 'system' || isChosen || !hasForeignImages(store, vmid, task.user);
+    const images = kind === 'system' || request.isListed || !hasForeignImages(store, vmid, task.user);
     if (!images && kind === 'application') throw new RyokanError('forbidden', foreignImages);
     return { node, vmid, images };
   }
@@ -279,10 +241,8 @@ export class UpdateRun {
     const node = parseUpid(upid)?.node ?? '';
     const hasEnded = async () => {
       const status = await client.get(node, taskStatus, { node, upid });
-      const isStopped = status.status === 'stopped';
-      // A task that has ended may keep its last note.
-      onProgress?.(status.progress ?? 0, (!isStopped && textIn(status, 'note')) || '');
-      return isStopped;
+      onProgress?.(status.progress ?? 0, textIn(status, 'note') ?? '');
+      return status.status === 'stopped';
     };
     try {
       await waitUntil(hasEnded, { intervalMs: 100, maxIntervalMs: 1000, signal: task.signal });

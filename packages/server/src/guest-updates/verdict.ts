@@ -18,9 +18,6 @@ import {
 } from './observation.ts';
 import { type GuestWork, runShell } from './packages/step.ts';
 
-/** The task's note while the services are up, and have not failed since they came up. A run reads it. */
-export const watchingNote = msg`[patch.watching] checking that the services stay up`;
-
 const servicesTimeout = deadline(120_000, 'cpu');
 const bootTimeout = deadline(600_000, 'cpu');
 
@@ -101,18 +98,14 @@ async function watch(work: GuestWork, timeoutMs: number, createProbe: () => Prob
   const { signal } = task;
   const waiting = msg`[patch.waitsForServices] waiting for the guest's services`;
   let problem: Problem | undefined;
-  let hasRelapsed = false;
   const isDecided = async () => {
     const probe = createProbe();
-    let hasWorked = false;
     const findProblem = async () => {
       const found = await probe().catch((error: unknown) => {
         signal.throwIfAborted();
         return { reason: textOf(error), isFinal: !loadGuest(services, vmid).isRunning() };
       });
-      if (found) hasRelapsed ||= hasWorked;
-      else hasWorked = true;
-      task.progress(0, found || hasRelapsed ? waiting : watchingNote);
+      task.progress(0, found ? waiting : msg`[patch.watching] checking that the services stay up`);
       return found;
     };
     problem = await waitUntil(findProblem, {

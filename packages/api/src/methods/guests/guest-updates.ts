@@ -68,7 +68,9 @@ const GuestUpdates = Type.Object({
   updated: Optional(Type.Integer({ renderer: 'timestamp', description: 'Time of the last update.' })),
   upid: Optional(Type.String({ description: 'Task of the last update.' })),
   failure: Optional(Type.String({ description: 'Why the last update has failed.' })),
-  snapshot: Optional(Type.String({ description: 'The snapshot to roll back to after a failure.' })),
+  snapshot: Optional(
+    Type.String({ description: 'The snapshot to roll back to after a failure, if the caller may.' }),
+  ),
   permitted: Bit('The caller may check and update the guest.'),
   texts: Texts(),
 });

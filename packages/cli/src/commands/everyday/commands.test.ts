@@ -399,3 +399,13 @@ test('ryokan updates shows and names the security updates that apt keeps back', 
   expect(out).toMatch(/0 \(\+2 held\) +0 \(\+2 held\)/);
   expect(err).toContain('held: curl sudo');
 });
+
+test.each([
+  ['updates web --log', { '/nodes/pve1/guest-updates/100/log': { text: '' } }, 'has printed anything'],
+  ['top', { '/cluster/guest-usage': [] }, 'No guest is running'],
+])('ryokan %s explains an empty result', async (line, responses, text) => {
+  expect(await run(`ryokan ${line}`, responses)).toMatchObject({
+    out: '',
+    err: expect.stringContaining(text),
+  });
+});

@@ -61,7 +61,7 @@ export const topCommand: LocalCommand = {
     const code = await printRows(session, rows.slice(0, limit), titles, (row) =>
       cellsOf(row as GuestUsage, isBySizing),
     );
-    if (isScreen && rows.length === 0)
+    if (output.format === 'text' && rows.length === 0)
       note(
         session,
         isBySizing

@@ -101,7 +101,9 @@ const updates: LocalCommand = {
     if (log)
       return forEachGuest(session, guests, async (guest) => {
         const heading = guests.length > 1 ? [`==> ${guestLabel(guest)} <==`] : [];
-        session.system.out(`${[...heading, ...(await readLog(session, guest))].join('\n')}\n`);
+        const lines = await readLog(session, guest);
+        if (lines.some(Boolean)) session.system.out(`${[...heading, ...lines].join('\n')}\n`);
+        else note(session, `${guestLabel(guest)}: no package manager has printed anything`);
         return exitCode.ok;
       });
     if (accept) for (const guest of guests) await session.api.call('POST', `${pathOf(guest)}/accept`, {});

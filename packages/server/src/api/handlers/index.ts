@@ -28,10 +28,9 @@ import { bulkIndexHandlers } from './guests/bulk-action.ts';
 import { execHandlers } from './guests/exec.ts';
 import { repairHandlers } from './guests/guest-repair.ts';
 import { guestUpdateHandlers } from './guests/guest-updates.ts';
+import { ownedJobHandlers } from './guests/owned-jobs.ts';
 import { placementHandlers } from './guests/placement.ts';
-import { powerJobHandlers } from './guests/power-jobs.ts';
 import { snapshotJobHandlers } from './guests/snapshot-jobs.ts';
-import { updateJobHandlers } from './guests/update-jobs.ts';
 import { haHandlers } from './ha/ha.ts';
 import { haStatusHandlers } from './ha/ha-status.ts';
 import { lxcHandlers } from './lxc/lxc.ts';
@@ -91,7 +90,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   jobHandlers(table, services);
   backupJobHandlers(table, services);
   snapshotJobHandlers(table, services);
-  powerJobHandlers(table, services);
+  ownedJobHandlers(table, services);
   auditHandlers(table, services);
   nodeHandlers(table, services);
   metricsHandlers(table, services);
@@ -103,7 +102,6 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   guestConnectionHandlers(table, services);
   execHandlers(table, services);
   guestUpdateHandlers(table, services);
-  updateJobHandlers(table, services);
   sdnNodeHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);

@@ -1,4 +1,4 @@
-/** The permissions of snapshot jobs and update jobs, which select guests and run as root. */
+/** The permissions of snapshot jobs, which select guests and run as root. */
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -8,9 +8,7 @@ import type { Method } from '@ryokan/api/method.ts';
 import { backupJobCreate, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { presetCreate } from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { matchers } from '@ryokan/api/methods/cluster/notifications.ts';
-import { powerJobCreate, powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { snapshotJobCreate, snapshotJobUpdate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
-import { updateJobCreate, updateJobUpdate } from '@ryokan/api/methods/guests/update-jobs.ts';
 import { lxcConfigSet, lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
 import { qemuConfigSet, qemuConfigSetAsync, qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
@@ -21,7 +19,6 @@ import { startObstacles } from '@ryokan/api/start-obstacles.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { selectionIn } from '../../backup/core/job-selection.ts';
-import { updateJobSection } from '../../guest-updates/jobs.ts';
 import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/guest-store.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { addressConflict } from '../../guests/network/address-conflicts.ts';
@@ -32,8 +29,9 @@ import type { Services } from '../../node/services.ts';
 import { requireSection } from '../../notifications/config.ts';
 import { subscriptionNotes } from '../../notifications/edit.ts';
 import { ruleProblems } from '../../notifications/impossible-rules.ts';
-import { guestsOfPowerJob, powerJobSection } from '../../power-jobs/jobs.ts';
-import { powerJobProblems } from '../../power-jobs/run.ts';
+import { selectedGuests } from '../../owned-jobs/jobs.ts';
+import { jobKinds, powerKind } from '../../owned-jobs/kinds.ts';
+import { powerJobProblems } from '../../owned-jobs/power.ts';
 import { vmidOfJob } from '../../replication/job-changes.ts';
 import { hasReplicableVolumes, noVolumesText } from '../../replication/source/volumes.ts';
 import { guestsOfJob, snapshotJobSection } from '../../snapshot-jobs/jobs.ts';
@@ -52,8 +50,7 @@ const guestTypes: ReadonlyMap<string, GuestType> = new Map([
 
 const guestJobTypes: ReadonlyMap<string, string> = new Map([
   ...[snapshotJobCreate, snapshotJobUpdate].map(({ id }) => [id, snapshotJobSection] as const),
-  ...[powerJobCreate, powerJobUpdate].map(({ id }) => [id, powerJobSection] as const),
-  ...[updateJobCreate, updateJobUpdate].map(({ id }) => [id, updateJobSection] as const),
+  ...jobKinds.flatMap(({ type, create, update }) => [create, update].map(({ id }) => [id, type] as const)),
 ]);
 
 /** Adds the notes on a successful call to its result. */
@@ -149,9 +146,9 @@ function guestJobNotes(services: Services, method: Method, params: Params): Text
   const type = guestJobTypes.get(method.id);
   if (!type) return [];
   const job = requireJob(store, type, String(params.id));
-  const guests = type === powerJobSection ? guestsOfPowerJob(store, job) : guestsOfJob(store, job);
+  const guests = type === snapshotJobSection ? guestsOfJob(store, job) : selectedGuests(store, job);
   if (guests.length === 0) return [msg`[snapshot.noGuests] the job selects no guest`];
-  if (type === powerJobSection) return powerJobProblems(store, job);
+  if (type === powerKind.type) return powerJobProblems(store, job);
   return type === snapshotJobSection ? snapshotLimitsOf(services, guests).map(({ text }) => text) : [];
 }
 

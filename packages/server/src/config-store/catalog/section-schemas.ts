@@ -86,8 +86,8 @@ export const sectionSchemas: ReadonlyMap<string, SectionSchema> = new Map<string
           id: powerJobCreate.params.properties.id,
         },
         update: {
-          fields: fieldsOf(updateJobCreate),
-          required: ['schedule'],
+          fields: { ...fieldsOf(updateJobCreate), owner: text, uids: text },
+          required: ['schedule', 'owner'],
           id: updateJobCreate.params.properties.id,
         },
         standby: {

@@ -24,11 +24,11 @@ export function assertEnoughSpace(output: string): void {
     ['/usr', usr, growth + (isShared ? download : 0)],
     ['/var', cache, download],
   ] as const) {
-    const [free, needed] = [Math.max(0, Number(row?.[1]) * 1024), bytes + reserveBytes];
-    if (free < needed)
+    const free = Math.max(0, Number(row?.[1]) * 1024);
+    if (free < bytes + reserveBytes)
       throw new RyokanError(
         'no-space',
-        msg`[patch.guestFull] the update has not begun, because it needs ${readableSize(needed)} in the guest's ${folder}, where only ${readableSize(free)} are free. Delete files in the guest, or enlarge its disk`,
+        msg`[patch.guestFull] the update has not begun, because it needs ${readableSize(bytes)} and a reserve of ${readableSize(reserveBytes)} in the guest's ${folder}, where df now reports only ${readableSize(free)} as available. Delete files in the guest, or enlarge its disk`,
       );
   }
 }

@@ -4,6 +4,7 @@ export const updates = {
   'guestUpdates.checkFailed': 'Failed to check for updates',
   'guestUpdates.update': 'Update',
   'guestUpdates.updateTitle': 'Update {{names}}?',
+  'guestUpdates.order': 'Updated in the order of selection: {{order}}',
   'guestUpdates.updateBody':
     'Each guest gets a snapshot that is kept for 7 days. Its services may restart. The run stops at the first guest that fails.',
   'guestUpdates.first': 'Try first on',

@@ -4,6 +4,7 @@ export const updates = {
   'guestUpdates.checkFailed': 'アップデートを確認できませんでした',
   'guestUpdates.update': 'アップデート',
   'guestUpdates.updateTitle': '{{names}} をアップデートしますか?',
+  'guestUpdates.order': '選択した順にアップデートします: {{order}}',
   'guestUpdates.updateBody':
     'ゲストごとにスナップショットを取得し、7 日間保持します。サービスが再起動する場合があります。失敗したゲストがあると、その時点で停止します。',
   'guestUpdates.first': '最初に試すゲスト',

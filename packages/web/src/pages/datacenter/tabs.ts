@@ -9,6 +9,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
   const access = audits || hasAnyAreaPrivilege('access');
   const mappings = audits || hasAnyAreaPrivilege('mapping');
   const storage = audits || hasAnyAreaPrivilege('storage');
+  const seesClasses = audits || hasAreaPrivilege('vms', 'Pool.Teach');
   const pools = access || ['Pool.Allocate', 'Pool.Teach'].some((name) => hasAreaPrivilege('vms', name));
   return [
     ...tabGroup(t('nav.overview'), [
@@ -18,9 +19,9 @@ export function datacenterTabs(t: Translate): PageTab[] {
     ...tabGroup(t('tab.guests'), [
       { key: 'search', title: t('tab.guests') },
       { key: 'guest-updates', title: t('tab.guestUpdates') },
-      audits && { key: 'update-jobs', title: t('tab.updateJobs') },
-      (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'classes', title: t('tab.classes') },
-      (audits || hasAreaPrivilege('vms', 'Pool.Teach')) && { key: 'power', title: t('tab.powerJobs') },
+      seesClasses && { key: 'update-jobs', title: t('tab.updateJobs') },
+      seesClasses && { key: 'classes', title: t('tab.classes') },
+      seesClasses && { key: 'power', title: t('tab.powerJobs') },
       hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
     ]),
     ...tabGroup(t('nav.images'), [storage && { key: 'images', title: t('nav.images') }]),

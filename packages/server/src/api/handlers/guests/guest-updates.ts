@@ -129,7 +129,8 @@ async function listUpdates(services: DaemonServices, call: Call): Promise<GuestU
       kind: kindOf(file.properties),
       status,
       uptime,
-      hasSnapshot: (snapshot: string) => snapshot in file.snapshots,
+      canRollBackTo: (snapshot: string) =>
+        snapshot in file.snapshots && call.can(`/vms/${vmid}`, ['VM.Snapshot', 'VM.Snapshot.Rollback'], true),
       isTaskRunning: (upid: string) => isTaskRunning(services, upid),
     };
     return {

@@ -59,7 +59,7 @@ export async function cachedImages(
 }
 
 /** Like the system templates of the catalog, its images are for everyone: the user does not choose an address. */
-const isInCatalog = (reference: ImageReference): boolean =>
+export const isInCatalog = (reference: ImageReference): boolean =>
   catalogImages.some((image) => image.reference === formatImageReference(reference));
 
 export function authorizeRegistryQuery(caller: ImageCaller, node: string, reference: ImageReference): void {

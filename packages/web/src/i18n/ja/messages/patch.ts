@@ -4,7 +4,7 @@ export const patch = {
   'patch.disksReplaced':
     '前回の確認のあとで、ゲストがロールバックまたはリストアされました。もう一度確認してください。',
   'patch.guestFull':
-    'アップデートにはゲストの {1} に {0} の空きが必要ですが、{2} しかないため、開始しませんでした。ゲストのファイルを削除するか、ディスクを拡張してください。',
+    'アップデートにはゲストの {2} に {0} と予備の {1} が必要ですが、df が示す現在の空き容量は {3} しかないため、開始しませんでした。ゲストのファイルを削除するか、ディスクを拡張してください。',
   'patch.unresolved': '{0} の前回のアップデートが失敗したままです。',
   'patch.unresolvedRemedy':
     '「ryokan updates {0}」で元に戻す方法を確認できます。ゲストを修復してもう一度アップデートするか、「ryokan updates {1} --accept」で現状のまま使うこともできます。',
@@ -31,7 +31,6 @@ export const patch = {
   'patch.installing': 'パッケージのインストール中',
   'patch.interrupted':
     'アップデートが途中で終了しました。ゲストではパッケージマネージャーがまだ動いている可能性があります。',
-  'patch.jobsTooEarly': 'アップデートジョブは、すべてのノードをアップグレードしたあとで使用できます。',
   'patch.judgesAgain': '前回のアップデートが正常に終了していないため、ゲストの動作をもう一度確認します',
   'patch.listing': '未適用のアップデートの確認中',
   'patch.needsReboot': 'ゲストの再起動が必要です',
@@ -84,7 +83,6 @@ export const patch = {
   'patch.unitsDown': 'アップデート前に動いていた次のサービスが停止しています: {0}。',
   'patch.unitsRestart': '次のサービスが再起動を繰り返しています: {0}。',
   'patch.unknown': '不明: {0}',
-  'patch.unknownOption': 'アップデートジョブにオプション「{0}」はありません。',
   'patch.unreachable': '{1}に、ゲストが {0} 秒間応答しませんでした: {2}。',
   'patch.untouched': '未処理',
   'patch.upToDate': 'パッケージは最新です',

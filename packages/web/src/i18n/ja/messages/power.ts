@@ -1,4 +1,4 @@
-/** Japanese messages about the jobs that start and shut down guests. */
+/** Japanese messages about power jobs and update jobs. */
 export const power = {
   'power.guestLost':
     'ゲスト {0} をスキップしました。ジョブの保存時に選択したゲストは、この VMID にはもう存在しません。ジョブのゲストを選択し直してください。',
@@ -9,8 +9,8 @@ export const power = {
   'power.ownerBlocked':
     '所有者「{0}」の権限でジョブを実行できません: {1}。ジョブを保存し直すと、保存したユーザーが所有者になります。',
   'power.runFailed': 'ゲスト {1} 台のうち {0} 台でジョブが失敗しました。タスクのログを確認してください。',
-  'power.tooEarly': '電源ジョブは、すべてのノードをアップグレードしたあとで使用できます。',
+  'power.tooEarly': 'この種類のジョブは、すべてのノードをアップグレードしたあとで使用できます。',
   'power.tooManyJobs':
     'クラス「{0}」にはすでに {1} 個のジョブがあります。先に不要なジョブを削除してください。',
-  'power.unknownOption': '電源ジョブにオプション「{0}」はありません。',
+  'power.unknownOption': 'このジョブにオプション「{0}」はありません。',
 };

@@ -18,6 +18,7 @@ export interface ListedJob extends SelectingJob {
   readonly enabled: 0 | 1;
   readonly schedule?: string | undefined;
   readonly comment?: string | undefined;
+  readonly class?: string | undefined;
   readonly node?: string | undefined;
   readonly 'next-run'?: number | undefined;
   readonly runs: readonly JobRun[];
@@ -126,7 +127,8 @@ function useColumns<Job extends ListedJob>(
       width: 'min(14rem, max(14vw, 5.5rem))',
       render: (job) => (
         <>
-          {guestsOf?.(job) ?? <JobGuests job={job} />}
+          {guestsOf?.(job) ??
+            (job.class ? t('powerJob.ofClass', { name: job.class }) : <JobGuests job={job} />)}
           {job.node ? ` (${job.node})` : ''}
         </>
       ),

@@ -1,19 +1,19 @@
 import { powerJobDelete, powerJobRun, powerJobs } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { JobTable } from '../backup/job-table.tsx';
+import { canModifyOwnedJob } from '../backup/owned-job-fields.tsx';
 import { type PowerJob, PowerJobDialog } from './power-job-dialog.tsx';
 
 /** Lists the jobs that start and shut down guests. */
 export default function PowerJobs() {
   const t = useT();
   const answer = useCall(powerJobs, {}, { everyMs: 5000 });
-  const canAdd = hasAreaPrivilege('dc', 'Sys.Modify') || hasAreaPrivilege('vms', 'Pool.Teach');
   const start = async ({ id }: PowerJob) => {
     const upid = await api.call(powerJobRun, { id });
     void invalidate(powerJobs);
@@ -26,7 +26,7 @@ export default function PowerJobs() {
           label={t('tab.powerJobs')}
           addLabel={t('powerJob.add')}
           jobs={jobs}
-          canModify={(job) => (job ? job.editable === 1 : canAdd)}
+          canModify={canModifyOwnedJob}
           start={start}
           columns={[
             {
@@ -38,7 +38,6 @@ export default function PowerJobs() {
               render: (job) => t(job.action === 'start' ? 'guest.start' : 'guest.shutdown'),
             },
           ]}
-          guestsOf={(job) => (job.class ? t('powerJob.ofClass', { name: job.class }) : undefined)}
           editDialog={(job, onClose) => (
             <PowerJobDialog job={job} usedIds={jobs.map(({ id }) => id)} onClose={onClose} />
           )}

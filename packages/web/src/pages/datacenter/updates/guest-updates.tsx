@@ -12,7 +12,7 @@ import { useTasks } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { guestDisplayName } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -174,7 +174,7 @@ function Details({ row, onRollBack }: { row: Row; onRollBack: () => void }) {
         <div className="ry-subtle">{localized(capitalized(reason))}</div>
       ) : null}
       {failure ? <div>{localized(capitalized(failure))}</div> : null}
-      {row.snapshot && hasAreaPrivilege('vms', 'VM.Snapshot.Rollback') ? (
+      {row.snapshot ? (
         <Button size="sm" variant="secondary" onClick={onRollBack}>
           {t('guest.rollback')}
         </Button>

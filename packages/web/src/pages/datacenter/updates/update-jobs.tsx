@@ -6,26 +6,28 @@ import {
   updateJobs,
   updateJobUpdate,
 } from '@ryokan/api/methods/guests/update-jobs.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
-import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { isSelectionComplete, selectionOf, selectionParams } from '../backup/guest-selection.ts';
-import { GuestSelectionFields } from '../backup/guest-selection-fields.tsx';
-import { isJobId, unusedJobId } from '../backup/job-id.ts';
 import { JobTable } from '../backup/job-table.tsx';
+import { canModifyOwnedJob, useOwnedJobFields } from '../backup/owned-job-fields.tsx';
 
 type Job = ResultOf<typeof updateJobs>[number];
 
 const schedules = ['sun 04:00', 'sat 22:00', 'mon..fri 05:00', '*-*-01 04:00'];
+
+/** Returns the order of the run, if the job lists several guests. */
+const orderOf = ({ vmid = '' }: Pick<Job, 'vmid'>): string | undefined =>
+  splitList(vmid).length > 1 ? splitList(vmid).join(' → ') : undefined;
 
 /** Lists the jobs that check or update guests. */
 export default function UpdateJobs() {
@@ -51,7 +53,8 @@ export default function UpdateJobs() {
           label={t('tab.updateJobs')}
           addLabel={t('guestUpdates.addJob')}
           jobs={jobs}
-          canModify={() => hasAreaPrivilege('dc', 'Sys.Modify')}
+          canModify={canModifyOwnedJob}
+          guestsOf={orderOf}
           start={start}
           columns={[{ key: 'action', title: t('guestUpdates.action'), wide: true, render: actionOf }]}
           editDialog={(job, onClose) => (
@@ -82,41 +85,31 @@ export default function UpdateJobs() {
 function JobDialog(props: { job: Job | undefined; usedIds: readonly string[]; onClose: () => void }) {
   const t = useT();
   const { job, usedIds, onClose } = props;
-  const [{ id, guests }, bind] = useFields({
-    id: job?.id ?? unusedJobId('updates', usedIds),
-    guests: selectionOf(job),
-  });
+  const owned = useOwnedJobFields(job, 'updates', usedIds);
   const form = useEditForm(updateJobUpdate, job, { schedule: 'sun 04:00', enabled: true }, [
     'check-only',
     'reboot',
   ]);
   const schedule = form.text('schedule').value.trim();
-  const params = selectionParams(guests);
-  const values = { id, schedule, ...params };
+  const values = { schedule, ...owned.values };
+  const order = orderOf(values);
   return (
     <FormDialog
       title={t(job ? 'guestUpdates.editJob' : 'guestUpdates.addJob')}
       submit={t(job ? 'action.save' : 'access.add')}
-      ready={isJobId(id) && isSchedule(schedule) && isSelectionComplete(guests)}
+      ready={owned.isComplete && isSchedule(schedule)}
       onClose={onClose}
       request={
         job
-          ? requestOf(updateJobUpdate, { ...form.changesWith({ exclude: params.exclude ?? '' }), ...values })
+          ? requestOf(updateJobUpdate, { ...form.changesWith(owned.exclusions), ...values })
           : requestOf(updateJobCreate, { ...form.values, ...values })
       }
       refresh={[updateJobs]}
     >
-      <TextField
-        {...bind('id')}
-        label={t('column.name')}
-        required
-        mono
-        disabled={job !== undefined}
-        problem={id === '' || isJobId(id) ? undefined : t('snapshotJob.idForm')}
-        trim
-      />
+      {owned.nameField}
       <ScheduleField id="schedule" {...form.text('schedule')} suggestions={schedules} />
-      <GuestSelectionFields {...bind('guests')} />
+      {owned.guestFields}
+      {order ? <p>{t('guestUpdates.order', { order })}</p> : null}
       <p className="ry-subtle">{t('guestUpdates.updateBody')}</p>
       <CheckField id="reboot" label={t('guestUpdates.reboot')} {...form.flag('reboot')} />
       <CheckField id="check-only" label={t('guestUpdates.checkOnly')} {...form.flag('check-only')} />

@@ -1,7 +1,6 @@
-/** Creates and changes power jobs. */
+/** Creates and changes power jobs and update jobs. */
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { powerJobCreate, type powerJobUpdate } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
@@ -14,9 +13,10 @@ import { type Section, sectionValue, withValues } from '../config-store/document
 import type { ConfigStore } from '../config-store/store.ts';
 import { requireGuestOwner } from '../guests/core/guest-store.ts';
 import { changeJob, claimRun, createJob, jobDigest, jobs, requireJob } from '../tasks/jobs/jobs.ts';
-import { actionOf, authorizePowerJob, identityEntry, powerJobSection as type } from './jobs.ts';
+import { actionOf, authorizeJob, authorizeNewOwner, identityEntry } from './jobs.ts';
+import { type JobKind, powerKind, type updateKind } from './kinds.ts';
 
-type Update = ParamsOf<typeof powerJobUpdate>;
+type Update = ParamsOf<(typeof powerKind)['update']> & ParamsOf<(typeof updateKind)['update']>;
 type Settings = Omit<Update, 'id' | 'digest' | 'delete'>;
 
 /** Teachers are not administrators, and all jobs share one document. */
@@ -24,7 +24,13 @@ const maxJobsPerClass = 30;
 const otherSelections = ['vmid', 'pool', 'tags', 'all'] as const;
 
 /** Returns the job as the caller saves it. Throws if it is incomplete or not permitted. */
-function edited(store: ConfigStore, caller: Caller, before: Section, settings: Settings): Section {
+function edited(
+  store: ConfigStore,
+  caller: Caller,
+  kind: JobKind,
+  before: Section,
+  settings: Settings,
+): Section {
   const other = otherSelections.find((key) => settings[key]);
   if (settings.class && other)
     throw new ParameterError({
@@ -33,9 +39,9 @@ function edited(store: ConfigStore, caller: Caller, before: Section, settings: S
   const isNewClass = settings.class !== undefined && settings.class !== sectionValue(before, 'class');
   const replaced = isNewClass ? [...otherSelections, 'exclude'] : other ? ['class'] : [];
   const job = withSettings(withValues(before, without(replaced)), settings);
-  authorizePowerJob(caller, job);
+  authorizeNewOwner(caller, kind, job);
   assertJobComplete(job);
-  actionOf(job);
+  if (kind === powerKind) actionOf(job);
   if (isNewClass) assertRoomInClass(store, settings.class ?? '');
   const vmids = [...vmidsIn(settings.vmid)];
   for (const vmid of vmids) requireGuestOwner(store, vmid);
@@ -50,46 +56,49 @@ const without = (keys: readonly string[]) => Object.fromEntries(keys.map((key) =
 
 function assertRoomInClass(store: ConfigStore, pool: string): void {
   requireClass({ store }, pool);
-  if (jobs(store, type).filter((job) => sectionValue(job, 'class') === pool).length >= maxJobsPerClass)
+  if (jobs(store).filter((job) => sectionValue(job, 'class') === pool).length >= maxJobsPerClass)
     throw new ParameterError({
       class: msg`[power.tooManyJobs] class '${pool}' already has ${maxJobsPerClass} jobs. Remove one first`,
     });
 }
 
-export async function createPowerJob(
+export async function createOwnedJob(
   store: ConfigStore,
   caller: Caller,
-  { id, ...settings }: ParamsOf<typeof powerJobCreate>,
+  kind: JobKind,
+  { id, ...settings }: Settings & { id: string },
 ): Promise<void> {
-  const job = edited(store, caller, { type, id, lines: [] }, settings);
+  const job = edited(store, caller, kind, { type: kind.type, id, lines: [] }, settings);
   const members = readMembers(store);
-  if (members && !everyNodeHas(members, 'power-jobs'))
+  if (members && !everyNodeHas(members, kind.feature))
     throw new RyokanError(
       'state',
-      msg`[power.tooEarly] power jobs are available only after all nodes have been upgraded`,
+      msg`[power.tooEarly] jobs of this type are available only after all nodes have been upgraded`,
     );
   await createJob(store, job, caller.user);
   // The starting point for detecting missed runs.
   await claimRun(store, job, Date.now());
 }
 
-export async function updatePowerJob(
+export async function updateOwnedJob(
   store: ConfigStore,
   caller: Caller,
+  kind: JobKind,
   { id, digest, delete: removed = '', ...settings }: Update,
 ): Promise<void> {
-  const unknown = splitList(removed).find((key) => !Object.hasOwn(powerJobCreate.params.properties, key));
+  const unknown = splitList(removed).find((key) => !Object.hasOwn(kind.create.params.properties, key));
   if (unknown !== undefined)
-    throw new ParameterError({ delete: msg`[power.unknownOption] a power job has no option '${unknown}'` });
+    throw new ParameterError({ delete: msg`[power.unknownOption] the job has no option '${unknown}'` });
+  const { type } = kind;
   const timing = () => {
     const job = requireJob(store, type, id);
     return `${sectionValue(job, 'schedule')} ${sectionValue(job, 'enabled') !== '0'}`;
   };
   const timingBefore = timing();
   const edit = (job: Section) => {
-    authorizePowerJob(caller, job);
+    authorizeJob(caller, kind, job);
     if (digest !== undefined && digest !== jobDigest(job)) throw digestMismatch();
-    return edited(store, caller, withValues(job, without(splitList(removed))), settings);
+    return edited(store, caller, kind, withValues(job, without(splitList(removed))), settings);
   };
   await changeJob(store, type, id, edit, caller.user);
   // Times that have passed under another schedule, or while the job was disabled, are not missed runs.

@@ -9,10 +9,11 @@ import { testServices, testTask } from '../node/testing/services.ts';
 import { jobRuns } from '../tasks/jobs/history.ts';
 import { JobScheduler } from '../tasks/jobs/job-scheduler.ts';
 import { requireJob } from '../tasks/jobs/jobs.ts';
-import { createPowerJob, updatePowerJob } from './changes.ts';
-import { guestsOfPowerJob } from './jobs.ts';
-import { powerJobProblems, runPowerJob } from './run.ts';
-import { powerJobType } from './schedule.ts';
+import { createOwnedJob, updateOwnedJob } from './changes.ts';
+import { authorizeJob, selectedGuests } from './jobs.ts';
+import { powerKind, updateKind } from './kinds.ts';
+import { powerJobProblems, runPowerJob } from './power.ts';
+import { ownedJobType } from './schedule.ts';
 
 const root = partial<Caller>({ user: 'root@pam', can: () => true, authorize() {} });
 const at = (time: string) => vi.setSystemTime(new Date(`2027-03-01T${time}Z`));
@@ -36,10 +37,15 @@ async function setUp(documents: Record<string, string> = {}) {
   };
   const writes = Object.entries({ ...guests, ...documents }).map(([path, text]) => ({ path, text }));
   await store.commit([], writes, { author: 'test' });
-  await createPowerJob(store, root, { id: 'evening', action: 'shutdown', schedule: '18:00 UTC', all: true });
+  await createOwnedJob(store, root, powerKind, {
+    id: 'evening',
+    action: 'shutdown',
+    schedule: '18:00 UTC',
+    all: true,
+  });
   const job = (): Section => requireJob(store, 'power', 'evening');
   const openScheduler = async () => {
-    const scheduler = new JobScheduler(store, [powerJobType(services)], services.log);
+    const scheduler = new JobScheduler(store, [ownedJobType(services, powerKind)], services.log);
     scheduler.open();
     await vi.advanceTimersByTimeAsync(1);
     return scheduler;
@@ -79,7 +85,7 @@ test('records a run as missed if the clock jumps past it', async () => {
 test('neither runs nor reports a time that had passed when the schedule was changed', async () => {
   const { store, start, openScheduler, results } = await setUp();
   at('15:01:00');
-  await updatePowerJob(store, root, { id: 'evening', schedule: '15:00 UTC' });
+  await updateOwnedJob(store, root, powerKind, { id: 'evening', schedule: '15:00 UTC' });
   (await openScheduler()).close();
   expect(start).not.toHaveBeenCalled();
   expect(results()).toEqual([]);
@@ -87,7 +93,7 @@ test('neither runs nor reports a time that had passed when the schedule was chan
 
 test('selects the guests of other nodes, but no template', async () => {
   const { store, job } = await setUp();
-  expect(guestsOfPowerJob(store, job()).map(({ vmid }) => vmid)).toEqual([100]);
+  expect(selectedGuests(store, job()).map(({ vmid }) => vmid)).toEqual([100]);
 });
 
 test('shuts down an HA guest only with force-stop', async () => {
@@ -98,11 +104,42 @@ test('shuts down an HA guest only with force-stop', async () => {
   const act = async (_vmids: readonly number[], action: BulkAction) => Number(!action.appliesTo(true, 100));
   expect(powerJobProblems(store, job()).join()).toContain('force-stop');
   await expect(runPowerJob(services, job(), testTask(), act)).rejects.toThrow('force-stop');
-  await updatePowerJob(store, root, { id: 'evening', 'force-stop': true });
+  await updateOwnedJob(store, root, powerKind, { id: 'evening', 'force-stop': true });
   expect(powerJobProblems(store, job())).toEqual([]);
   await expect(runPowerJob(services, job(), testTask(), act)).resolves.toBeUndefined();
 });
 
 test('refuses a job while a node has the previous release', async () => {
   await expect(setUp(clusterWith([]))).rejects.toThrow('after all nodes have been upgraded');
+});
+
+const ann = (can: Caller['can']) => partial<Caller>({ user: 'ann@pve', can, authorize() {} });
+
+test('starts an update job as its owner, and not once she is disabled', async () => {
+  const { services, store, start } = await setUp({ 'user.cfg': 'user:ann@pve:1:0::::::\n' });
+  await createOwnedJob(
+    store,
+    ann(() => true),
+    updateKind,
+    { id: 'patch', schedule: '12:00 UTC', vmid: '100' },
+  );
+  const run = () => ownedJobType(services, updateKind).start(requireJob(store, 'update', 'patch'));
+  await run();
+  await store.commit([], [{ path: 'user.cfg', text: 'user:ann@pve:0:0::::::\n' }], { author: 'test' });
+  await expect(run()).rejects.toThrow("cannot run as its owner 'ann@pve'");
+  expect(start).toHaveBeenCalledExactlyOnceWith(updateKind.run, { id: 'patch' }, 'ann@pve');
+});
+
+test('lets only the owner run a job without the permission for one of its guests', async () => {
+  const { store, job } = await setUp();
+  await updateOwnedJob(
+    store,
+    ann(() => true),
+    powerKind,
+    { id: 'evening', vmid: '100' },
+  );
+  const owner = ann((path) => path === '/');
+  expect(() => authorizeJob(owner, powerKind, job())).not.toThrow();
+  expect(() => authorizeJob({ ...owner, user: 'bob@pve' }, powerKind, job())).toThrow('VM.PowerMgmt');
+  await expect(updateOwnedJob(store, owner, powerKind, { id: 'evening' })).rejects.toThrow('VM.PowerMgmt');
 });

@@ -12,7 +12,7 @@ import { guestsKeptRunning } from '../ha/kept-running.ts';
 import type { SnapshotGuest } from '../snapshot-jobs/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { waitUntil } from '../util/wait-until.ts';
-import { actionOf, guestsOfPowerJob, lostVmids } from './jobs.ts';
+import { actionOf, selectedGuests } from './jobs.ts';
 
 const workers = 8;
 const defaultTimeoutSeconds = 180;
@@ -32,12 +32,7 @@ export async function runPowerJob(
   act: Act,
 ): Promise<void> {
   const { store } = services;
-  const lost = lostVmids(store, job);
-  for (const vmid of lost)
-    task.warn(
-      msg`[power.guestLost] Guest ${vmid} was skipped, because the guest that the job was saved with no longer has this VMID. Select the guests of the job again`,
-    );
-  const guests = new Map(guestsOfPowerJob(store, job).map((guest) => [guest.vmid, guest]));
+  const guests = new Map(selectedGuests(store, job).map((guest) => [guest.vmid, guest]));
   if (guests.size === 0) return task.log(msg`[snapshot.noGuests] the job selects no guest`);
   task.concerns?.([...guests.keys()]);
   const endOfWaitMs = performance.now() + maxLockWaitMs;
@@ -79,7 +74,7 @@ const needsForceStop = msg`[power.needsForceStop] HA powers off a guest that doe
 export function powerJobProblems(store: ConfigStore, job: Section): Text[] {
   if (actionOf(job) === 'start' || sectionValue(job, 'force-stop') === '1') return [];
   const underHa = haGuests(store);
-  return guestsOfPowerJob(store, job).some(({ vmid }) => underHa.has(vmid)) ? [needsForceStop] : [];
+  return selectedGuests(store, job).some(({ vmid }) => underHa.has(vmid)) ? [needsForceStop] : [];
 }
 
 /** Throws if the guest is still locked after `timeoutMs`, or if another guest has taken its VMID during the run. */

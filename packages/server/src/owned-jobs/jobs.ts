@@ -1,4 +1,4 @@
-/** Reads power jobs: the guests that they select, and who may see and use them. */
+/** Reads power jobs and update jobs: the guests that they select, and who may see and use them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -14,9 +14,7 @@ import { currentIdentity } from '../guests/core/identity.ts';
 import { endOf, readQuotas } from '../guests/core/quota/quotas.ts';
 import { UsageView } from '../guests/core/quota/usage.ts';
 import { type SnapshotGuest, snapshotGuests } from '../snapshot-jobs/jobs.ts';
-
-/** Section type of a power job in `jobs.cfg`. */
-export const powerJobSection = 'power';
+import type { JobKind } from './kinds.ts';
 
 /** Throws 'parameter' for a job whose action was mistyped in an editor. */
 export function actionOf(job: Section): 'start' | 'shutdown' {
@@ -41,9 +39,12 @@ export function lostVmids(store: ConfigStore, job: Section): number[] {
   return [...vmidsIn(sectionValue(job, 'vmid'))].filter((vmid) => !guestOwner(store, vmid) || !isKnown(vmid));
 }
 
-/** Leaves out templates, standbys, guests that are being created, and for a start those whose pool has ended. */
-export function guestsOfPowerJob(store: ConfigStore, job: Section): SnapshotGuest[] {
-  const action = actionOf(job);
+/**
+ * Leaves out templates, standbys, guests that are being created, and for a start those whose pool has ended.
+ * Listed guests keep their order, so that the first one tries each update.
+ */
+export function selectedGuests(store: ConfigStore, job: Section): SnapshotGuest[] {
+  const isStart = sectionValue(job, 'action') === 'start';
   const selection = selectionIn(job);
   const pool = sectionValue(job, 'class');
   const target = pool === undefined ? undefined : readClass({ store }, pool);
@@ -51,17 +52,21 @@ export function guestsOfPowerJob(store: ConfigStore, job: Section): SnapshotGues
   const guests =
     pool === undefined
       ? snapshotGuests(store).filter(selectionOf(selection))
-      : snapshotGuests(store, target ? guestsOfClass(store, target, action) : []).filter(
-          selectionOf({ node: selection.node, exclude: selection.exclude, all: true }),
-        );
+      : snapshotGuests(
+          store,
+          target ? guestsOfClass(store, target, isStart ? 'start' : 'shutdown') : [],
+        ).filter(selectionOf({ node: selection.node, exclude: selection.exclude, all: true }));
   const [quotas, usage] = [readQuotas(store), new UsageView(store, [])];
   const hasEnded = (vmid: number) =>
     quotas.size > 0 && endOf(quotas, usage.poolsOf(vmid)) * 1000 <= Date.now();
-  return guests.filter(({ vmid }) => !lost.has(vmid) && !(action === 'start' && hasEnded(vmid)));
+  const listed = [...vmidsIn(selection.vmid)];
+  return guests
+    .filter(({ vmid }) => !lost.has(vmid) && !(isStart && hasEnded(vmid)))
+    .sort((a, b) => listed.indexOf(a.vmid) - listed.indexOf(b.vmid));
 }
 
-/** Returns the paths whose `VM.PowerMgmt` covers the job's present guests, and those that it may select later. */
-function powerPaths(job: Section): string[] {
+/** Returns the paths whose privileges cover the job's present guests, and those that it may select later. */
+function selectionPaths(job: Section): string[] {
   const selection = selectionIn(job);
   const pool = sectionValue(job, 'class');
   if (pool !== undefined) return [`/pool/${pool}/member`];
@@ -71,29 +76,40 @@ function powerPaths(job: Section): string[] {
   return isEmptySelection(selection) ? [] : ['/vms/0'];
 }
 
-/** Throws 'forbidden' unless the caller may create the job. Each guest's own task checks the caller again. */
-export function authorizePowerJob(caller: Caller, job: Section): Section {
+function authorizeManagement(caller: Caller, job: Section): void {
   const pool = sectionValue(job, 'class');
   if (pool === undefined) caller.authorize('/', ['Sys.Modify']);
   else if (!caller.can('/', ['Sys.Modify'])) authorizeClass(caller, pool);
-  // The message names no guest, because the caller may not be allowed to know of it.
-  if (powerPaths(job).every((path) => caller.can(path, ['VM.PowerMgmt']))) return job;
-  throw new RyokanError(
-    'forbidden',
-    msg`[snapshot.jobForbidden] Permission check failed (every guest that the job can select, ${'VM.PowerMgmt'})`,
-  );
 }
 
-export function mayChangePowerJob(caller: Caller, job: Section): boolean {
+/** Throws 'forbidden' unless the caller may save the job. Each guest's own task checks the caller again. */
+export function authorizeNewOwner(caller: Caller, { privileges }: JobKind, job: Section): void {
+  authorizeManagement(caller, job);
+  // The message names no guest, because the caller may not be allowed to know of it.
+  if (!selectionPaths(job).every((path) => caller.can(path, privileges)))
+    throw new RyokanError(
+      'forbidden',
+      msg`[snapshot.jobForbidden] Permission check failed (every guest that the job can select, ${privileges.join(', ')})`,
+    );
+}
+
+/** Throws 'forbidden' unless the caller may run, change and remove the job. Its owner still may after losing a guest. */
+export function authorizeJob(caller: Caller, kind: JobKind, job: Section): Section {
+  if (sectionValue(job, 'owner') === caller.user) authorizeManagement(caller, job);
+  else authorizeNewOwner(caller, kind, job);
+  return job;
+}
+
+export function mayChangeJob(caller: Caller, kind: JobKind, job: Section): boolean {
   try {
-    return Boolean(authorizePowerJob(caller, job));
+    return Boolean(authorizeJob(caller, kind, job));
   } catch (error) {
     if (error instanceof RyokanError && error.code === 'forbidden') return false;
     throw error;
   }
 }
 
-export function maySeePowerJob(caller: Caller, job: Section): boolean {
+export function maySeeJob(caller: Caller, job: Section): boolean {
   const pool = sectionValue(job, 'class');
   if (pool !== undefined && managesClass(caller, pool)) return true;
   const named = ['vmid', 'exclude'].flatMap((key) => [...vmidsIn(sectionValue(job, key))]);

@@ -1,6 +1,5 @@
-/** Starts power jobs when they are due, and records their results. */
+/** Starts power jobs and update jobs when they are due, and records their results. */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { powerJobRun } from '@ryokan/api/methods/guests/power-jobs.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { loginBlockingReason } from '../access/auth/account-status.ts';
@@ -10,15 +9,16 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { completeRecords, type Run, recordIfPresent, startTrackedRun } from '../tasks/jobs/history.ts';
 import type { JobType } from '../tasks/jobs/job-scheduler.ts';
 import { jobs, nextRun } from '../tasks/jobs/jobs.ts';
-import { guestsOfPowerJob, powerJobSection } from './jobs.ts';
+import { selectedGuests } from './jobs.ts';
+import type { JobKind } from './kinds.ts';
 
-/** Covers a restart of the daemon. A later run would start or shut down guests when nobody expects it. */
+/** Covers a restart of the daemon. A later run would interrupt guests when nobody expects it. */
 const maxDelayMs = 5 * 60_000;
 
 /** One node performs the whole run, so all guests count as its own. */
-export const powerRunAt = ({ store, settings }: BackupServices, job: Section, timeMs: number): Run => ({
+export const runAt = ({ store, settings }: BackupServices, job: Section, timeMs: number): Run => ({
   time: Math.floor(timeMs / 1000),
-  guests: { [settings.node]: guestsOfPowerJob(store, job).length },
+  guests: { [settings.node]: selectedGuests(store, job).length },
 });
 
 /** Throws unless the job's owner could log in. */
@@ -32,23 +32,23 @@ function requireOwner(store: ConfigStore, job: Section): string {
   );
 }
 
-export function powerJobType(services: BackupServices): JobType {
+export function ownedJobType(services: BackupServices, kind: JobKind): JobType {
   const { store, tasks } = services;
   const missed = (job: Section, dueMs: number) =>
-    recordIfPresent(services, job, { ...powerRunAt(services, job, dueMs), status: 'missed' });
+    recordIfPresent(services, job, { ...runAt(services, job, dueMs), status: 'missed' });
   return {
-    type: powerJobSection,
+    type: kind.type,
     repeatsMissed: true,
     // The timer is late too if the machine was suspended or its clock has jumped ahead.
     async start(job, timeMs = Date.now(), dueMs = timeMs) {
       const nowMs = Date.now();
       const recentMs = nextRun(job, Math.max(dueMs - 1, nowMs - maxDelayMs));
       if (recentMs === undefined || recentMs > nowMs) return missed(job, dueMs);
-      return startTrackedRun(services, job, powerRunAt(services, job, recentMs), async () =>
-        tasks.start(powerJobRun, { id: job.id }, requireOwner(store, job)),
+      return startTrackedRun(services, job, runAt(services, job, recentMs), async () =>
+        tasks.start(kind.run, { id: job.id }, requireOwner(store, job)),
       );
     },
     missed,
-    recover: () => completeRecords(services, jobs(store, powerJobSection)),
+    recover: () => completeRecords(services, jobs(store, kind.type)),
   };
 }
