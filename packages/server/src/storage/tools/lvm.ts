@@ -120,7 +120,7 @@ async function translateError(error: ExecError): Promise<unknown> {
     );
   }
   if (/in use|is used by another device/i.test(stderr)) {
-    const volume = /Logical volume (\S+\/\S+) /.exec(stderr)?.[1];
+    const volume = /Logical volume ([^\s/]+\/[^\s/]+) /.exec(stderr)?.[1];
     return imageInUseError(volume && `/dev/${volume}`, error);
   }
   if (/insufficient free space|insufficient suitable/i.test(stderr)) {
