@@ -3,7 +3,7 @@
  * no node, whose start would take most of the time. It gets the LXC config and seccomp policy that a node generates.
  */
 
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { noSwitches, switchChanges } from '@ryokan/api/methods/lxc/lxc-switches.ts';
 import { stackScript, stagingFolder } from '@ryokan/api/schema/images/stack.ts';
@@ -37,7 +37,8 @@ beforeAll(async () => {
   directory = await mkdtemp('/tmp/ryokan-docker-');
   const disk = `file=${join(image, 'root.ext4')},format=raw,snapshot=on,cache=unsafe`;
   const [stackRoot, stackDisk] = [join(directory, 'stack'), join(directory, 'stack.ext4')];
-  await run('tar', ['-xf', await ensureDockerImage(), '--numeric-owner', `--one-top-level=${stackRoot}`]);
+  await mkdir(stackRoot);
+  await run('tar', ['-xf', await ensureDockerImage(), '--numeric-owner', '-C', stackRoot]);
   await run('mke2fs', ['-q', '-t', 'ext4', '-d', stackRoot, stackDisk, '2G']);
   qemu = await startRawQemu({
     directory,
