@@ -5,17 +5,17 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { readMounts } from '../../host/mount-table.ts';
-import { dataPaths } from '../../host/paths.ts';
-import { run } from '../../host/process/exec.ts';
-import { readPidFile } from '../../host/process/pidfile.ts';
-import { isAlive } from '../../host/process/procfs.ts';
-import { testServices } from '../../node/testing/services.ts';
-import type { Locks } from '../../tasks/locks.ts';
-import { lxcfsRoot } from './host-input.ts';
-import { holdLxcfs, stopUnusedLxcfs } from './lxcfs.ts';
+import { lxcfsRoot } from '../../../packages/server/src/guests/lxc/host-input.ts';
+import { holdLxcfs, stopUnusedLxcfs } from '../../../packages/server/src/guests/lxc/lxcfs.ts';
+import { readMounts } from '../../../packages/server/src/host/mount-table.ts';
+import { dataPaths } from '../../../packages/server/src/host/paths.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
+import { isAlive } from '../../../packages/server/src/host/process/procfs.ts';
+import { testServices } from '../../../packages/server/src/node/testing/services.ts';
+import type { Locks } from '../../../packages/server/src/tasks/locks.ts';
 
-vi.mock('./host-input.ts', () => ({
+vi.mock('../../../packages/server/src/guests/lxc/host-input.ts', () => ({
   lxcfsRoot: join(mkdtempSync(join(tmpdir(), 'ryokan-lxcfs-')), 'mount'),
 }));
 vi.setConfig({ testTimeout: 60_000 });
