@@ -57,4 +57,12 @@ export const corrections: Readonly<Record<string, string>> = {
       "With librbd, each VM held a key that opens the other guests' disks.",
     ]),
   ),
+  ...Object.fromEntries(
+    ['POST /storage', 'PUT /storage/{storage}'].map((operation) => [
+      `${operation}: is_mountpoint has the default undefined now, not "no"`,
+      'The stated default was wrong. A new storage at a mount point already had the option.',
+    ]),
+  ),
+  'POST /nodes/{node}/vzdump/restore-differential: snapshot has the default true now, not undefined':
+    'Where no snapshot was possible, the restore overwrote the only copy of the present state.',
 };
