@@ -2,7 +2,10 @@
 import { open } from 'node:fs/promises';
 import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
-import { sandboxed } from '../../host/process/sandbox.ts';
+import { isReadableInSandbox, sandboxed } from '../../host/process/sandbox.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
+import { readTar } from '../../util/tar-stream/tar-reader.ts';
+import { findInHead } from '../core/decompress.ts';
 import type { BackupSource } from '../core/source.ts';
 import { configFolder } from './archived-config.ts';
 import { revealMeta } from './portable-config.ts';
@@ -28,10 +31,29 @@ async function readStoredFile(
 ): Promise<string | undefined> {
   if (typeof source !== 'string')
     return (await source.blob(file === 'pct.fw' ? 'fw.conf' : file))?.toString('utf8');
+  const path = `${configFolder}/${file}`;
+  const text = await findInHead(source, (bytes) => findText(bytes, path));
+  // An archive that the sandbox cannot read cannot be restored, so its config must not be readable either.
+  return text !== undefined && (await isReadableInSandbox(source)) ? text : extractText(source, path, signal);
+}
+
+async function findText(bytes: ByteReader, path: string): Promise<string | undefined> {
+  for await (const { entry, data } of readTar(bytes, true)) {
+    if (entry.path !== path) continue;
+    const content = Buffer.concat(await Array.fromAsync(data(entry.size)));
+    return entry.type === 'file' && content.length === entry.size ? content.toString('utf8') : undefined;
+  }
+  return undefined;
+}
+
+async function extractText(
+  source: string,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
   const archive = await open(source, 'r');
   const compression = await compressionOf(archive).finally(() => archive.close());
-  const wanted = `./${configFolder}/${file}`;
-  const args = ['--extract', '--file=/archive', '--to-stdout', '--occurrence=1', wanted];
+  const args = ['--extract', '--file=/archive', '--to-stdout', '--occurrence=1', `./${path}`];
   const sandbox = { read: { '/archive': source }, memory: 2 * 1024 ** 3, withoutProc: true };
   const command = await sandboxed(sandbox, '/usr/bin/tar', [...tarDecompressOptions(compression), ...args]);
   try {

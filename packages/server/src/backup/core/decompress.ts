@@ -1,9 +1,10 @@
 /**
- * Reads a backup through an external decompressor. The format is detected from the first bytes of the file.
+ * Decompresses a backup archive, or only its start. The format is detected from the first bytes of the file.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open } from 'node:fs/promises';
+import { constants, createGunzip, createZstdDecompress } from 'node:zlib';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Compression, compressionOf } from '../../host/archive-compression.ts';
@@ -84,3 +85,56 @@ const notFinished = (program: string, reason: string) =>
     'failed',
     msg`[backup.decompressorFailed] the backup could not be decompressed because ${program} did not run to its end: ${reason}. Check that the program is installed and that the node has free memory`,
   );
+
+/** Limits both the input and the output of `findInHead`. It covers two blocks of zstd. */
+export const headBytes = 256 * 1024;
+/** 8 MiB, as RFC 8878 recommends. */
+const maxWindowLog = 23;
+
+const inProcess = {
+  gz: () => createGunzip(),
+  zst: () => createZstdDecompress({ params: { [constants.ZSTD_d_windowLogMax]: maxWindowLog } }),
+};
+
+/**
+ * Passes the decompressed start of the archive, which holds the guest's config, to `find`. This starts no program, because
+ * a node with an empty index has thousands of archives to read. Returns undefined after any failure and for the other
+ * kinds of compression. The caller then reads the archive with the usual program, which also explains what is wrong.
+ */
+export async function findInHead<T>(
+  path: string,
+  find: (bytes: ByteReader) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  try {
+    const head = await decompressedHead(path);
+    return head && (await find(new ByteReader(inOnePiece(head))));
+  } catch {
+    return undefined;
+  }
+}
+
+async function* inOnePiece(bytes: Buffer): AsyncGenerator<Buffer> {
+  yield bytes;
+}
+
+async function decompressedHead(path: string): Promise<Buffer | undefined> {
+  await using file = await open(path, 'r');
+  const { size } = await file.stat();
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(Math.min(size, headBytes)), {
+    position: 0,
+  });
+  const input = buffer.subarray(0, bytesRead);
+  const compression = await compressionOf(file);
+  if (compression === undefined) return input;
+  if (compression !== 'gz' && compression !== 'zst') return undefined;
+  const pieces: Buffer[] = [];
+  let length = 0;
+  // Data that does not compress would otherwise be reported as truncated.
+  const wantedBytes = size > headBytes ? headBytes / 4 : headBytes;
+  for await (const piece of inProcess[compression]().end(input) as AsyncIterable<Buffer>) {
+    pieces.push(piece);
+    length += piece.length;
+    if (length >= wantedBytes) break;
+  }
+  return Buffer.concat(pieces);
+}

@@ -5,6 +5,7 @@ import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestIdentity } from '../../guests/core/identity.ts';
 import { BackupIndex, type IndexLookup } from '../../storage/backup-index/backup-index.ts';
 import type { StorageManager } from '../../storage/core/manager.ts';
+import { headBytes } from '../core/decompress.ts';
 import type { BackupOrigin } from '../core/origin.ts';
 import { type BackupSource, withBackup } from '../core/source.ts';
 import { provenanceIn } from './backup-identity.ts';
@@ -26,9 +27,6 @@ export interface BackupFacts {
   /** Of the start of an archive. */
   readonly headDigest?: string | undefined;
 }
-
-/** Covers two blocks of zstd. The config comes first in an archive. */
-const headBytes = 256 * 1024;
 
 /** Answers for the backups of one storage during one request. */
 export class BackupFactsReader {
@@ -77,7 +75,7 @@ export class BackupFactsReader {
     if (typeof source !== 'string')
       return { copyMark: await copyMarkIn(source), ...(await provenanceIn(source, this.signal)) };
     const headDigest = await digestOfHead(source);
-    // Unpacking starts a program, and the same bytes would give the same config.
+    // Unpacking may start a program, and the same bytes would give the same config.
     if (known?.headDigest === headDigest) return known;
     return { headDigest, ...(await provenanceIn(source, this.signal)) };
   }

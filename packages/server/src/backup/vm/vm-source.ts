@@ -6,7 +6,7 @@ import { chunkConcurrency, type StoredBackup } from '../../storage/datastore/dat
 import { chunkSize, type FixedIndex } from '../../storage/datastore/index-file.ts';
 import { maxNbdRangeBytes } from '../../storage/images/nbd/client.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
-import { withDecompressed } from '../core/decompress.ts';
+import { findInHead, withDecompressed } from '../core/decompress.ts';
 import { type BackupSource, noConfig } from '../core/source.ts';
 import { disksIn, indexIn } from './stored-disks.ts';
 import { readVmaHeader, readVmaPieces } from './vma/reader.ts';
@@ -46,13 +46,14 @@ export interface VmSource {
 export async function readVmConfig(source: BackupSource, signal?: AbortSignal): Promise<string> {
   const config =
     typeof source === 'string'
-      ? (await withDecompressed(source, signal, readVmaHeader)).files.find(
-          ({ name }) => name === 'qemu-server.conf',
-        )?.data
+      ? (await headerOf(source, signal)).files.find(({ name }) => name === 'qemu-server.conf')?.data
       : await source.blob('qemu-server.conf');
   if (!config) throw noConfig();
   return config.toString('utf8');
 }
+
+const headerOf = async (path: string, signal: AbortSignal | undefined) =>
+  (await findInHead(path, readVmaHeader)) ?? withDecompressed(path, signal, readVmaHeader);
 
 /** Opens the backup and passes it to `work`. Rejects if it contains no VM config. */
 export function withVmSource<T>(
