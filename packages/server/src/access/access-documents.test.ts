@@ -5,6 +5,7 @@ import { withPreloadedGuests } from '../config-store/preloaded.ts';
 import { DelayedStore } from '../config-store/testing/delayed-store.fixture.ts';
 import { readUserConfig, userCfg } from './access-documents.ts';
 import { createPool } from './pools.ts';
+import { viewOfUserConfig } from './user-config.ts';
 
 it('caches the parsed user config until it changes, with a separate cache for dry runs', async () => {
   const store = withDryRunSupport(new MemoryStore());
@@ -36,4 +37,11 @@ it('applies all edits that are requested at the same time, even if one is refuse
 it('shares the parsed users with a view that lives for one request', () => {
   const store = new MemoryStore();
   expect(readUserConfig(withPreloadedGuests(store))).toBe(readUserConfig(store));
+});
+
+it('reuses the user config that the checks of its commit have parsed', async () => {
+  const [store, text] = [new MemoryStore(), 'user:checked@pve:1:0:::::\n'];
+  const checked = viewOfUserConfig(text);
+  await store.commit([], [{ path: userCfg, text }]);
+  expect(readUserConfig(store)).toBe(checked);
 });

@@ -17,7 +17,7 @@ import {
   parseEndedSessions,
   sessionsCfg,
 } from './sessions/ended-sessions.ts';
-import { copyUserConfig, parseUserConfig, type UserConfig, type UserConfigView } from './user-config.ts';
+import { copyUserConfig, type UserConfig, type UserConfigView, viewOfUserConfig } from './user-config.ts';
 import { formatUserConfig } from './user-config-text.ts';
 
 export const userCfg = catalog.users.path();
@@ -89,7 +89,7 @@ function cachedReader<T>(
 /** Returns the current users, groups, roles and ACL. Returns the same object until something changes. */
 export const readUserConfig: (store: ConfigStore) => UserConfigView = cachedReader(
   userCfg,
-  parseUserConfig,
+  viewOfUserConfig,
   userConfigs,
 );
 
@@ -99,7 +99,7 @@ export const readUserConfig: (store: ConfigStore) => UserConfigView = cachedRead
  */
 function userConfigOf(store: ConfigStore, text: string): UserConfigView {
   const known = userConfigs.get(store)?.known;
-  return known?.text === text ? known.value : parseUserConfig(text);
+  return known?.text === text ? known.value : viewOfUserConfig(text);
 }
 export const readShadow: (store: ConfigStore) => ReadonlyMap<string, string> = cachedReader(
   shadowCfg,

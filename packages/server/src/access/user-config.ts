@@ -404,3 +404,11 @@ function decode(text = ''): string {
     return text;
   }
 }
+
+let lastParsed: { readonly text: string; readonly config: UserConfigView } | undefined;
+
+/** Like `parseUserConfig`, for readers. The checks of a commit and the requests after it share one result. */
+export function viewOfUserConfig(text: string): UserConfigView {
+  if (lastParsed?.text !== text) lastParsed = { text, config: parseUserConfig(text) };
+  return lastParsed.config;
+}

@@ -9,7 +9,7 @@ import { splitUserId } from '../realms/realm.ts';
 import { domainsCfg, type RealmConfig, realms } from '../realms/realm-config.ts';
 import { requiresSecondFactor } from '../second-factor/second-factors.ts';
 import { factorsOf, parseTfaConfig } from '../second-factor/tfa-config.ts';
-import { parseUserConfig, rootUser, type UserConfigView } from '../user-config.ts';
+import { rootUser, type UserConfigView, viewOfUserConfig } from '../user-config.ts';
 
 const documents = [userCfg, domainsCfg, shadowCfg, tfaCfg];
 
@@ -83,7 +83,7 @@ function administeredUntil(
   isHostAccount: (name: string) => boolean,
 ): { readonly login: number; readonly loginOrToken: number } {
   const textOf = (path: string) => view.get(path)?.text ?? '';
-  const config = parseUserConfig(textOf(userCfg));
+  const config = viewOfUserConfig(textOf(userCfg));
   const [passwords, allRealms] = [parseShadow(textOf(shadowCfg)), realms(view)];
   const canLogIn = (id: string) => {
     const { name, realm: realmId } = splitUserId(id);

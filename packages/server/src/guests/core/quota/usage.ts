@@ -1,6 +1,6 @@
 /** Adds up the usage of guests and pools in one state of the config store. */
 import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quota.ts';
-import { parseUserConfig, type UserConfigView } from '../../../access/user-config.ts';
+import { type UserConfigView, viewOfUserConfig } from '../../../access/user-config.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { parseSections, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
@@ -88,9 +88,6 @@ export const joiningGuests = (store: Pick<ConfigStore, 'list'>): number[] =>
     .list(store)
     .flatMap(({ path, text }) => (text.includes('"pool"') && recordVmid(path)) || []);
 
-/** Compared by text, because `readUserConfig` can lag behind a write of another process. */
-let parsedUsers: { readonly text: string; readonly pools: UserConfigView['pools'] } | undefined;
-
 export class UsageView {
   readonly pools: UserConfigView['pools'];
   /** These count as running even between two starts, so that a failover never adds anything. */
@@ -107,9 +104,8 @@ export class UsageView {
     private readonly store: Pick<ConfigStore, 'get' | 'list'>,
     joining: Iterable<number>,
   ) {
-    const text = store.get(catalog.users.path())?.text ?? '';
-    if (parsedUsers?.text !== text) parsedUsers = { text, pools: parseUserConfig(text).pools };
-    this.pools = parsedUsers.pools;
+    // `readUserConfig` can lag behind a write of another process.
+    this.pools = viewOfUserConfig(store.get(catalog.users.path())?.text ?? '').pools;
     for (const [pool, { vms }] of this.pools) for (const vmid of vms) this.members.set(vmid, pool);
     for (const vmid of joining) {
       const pool = catalog.guestUsage.read(store, vmid)?.pool;

@@ -14,7 +14,11 @@ export function forgetFormerOwners(transaction: Transaction): void {
   const remaining = new Set(namesIn(after));
   const removed = new Set(namesIn(before).filter((name) => !remaining.has(name)));
   if (removed.size === 0) return;
-  for (const { path } of catalog.trashEntry.list(before)) {
+  // A full trash has hundreds of entries, and few of them name a removed owner.
+  const quoted = [...removed].map((name) => JSON.stringify(name.slice(name.indexOf(':') + 1)));
+  const written = new Set(writes.map(({ path }) => path));
+  for (const { path, text } of catalog.trashEntry.list(before)) {
+    if (!written.has(path) && !quoted.some((name) => text.includes(name))) continue;
     const entry = catalog.trashEntry.inspect(after.get(path)?.text ?? '').value;
     if (!entry?.links) continue;
     const pool = removed.has(`pool:${entry.links.pool}`) ? undefined : entry.links.pool;
