@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changesNames, natNames } from './nat-watch.ts';
+import { changesNames, natNames, type ParsedNames } from './nat-watch.ts';
 
 const place = { node: 'one', bridge: 'vmbr0' };
 const path = 'nodes/one/qemu-server/100.conf';
@@ -16,4 +16,18 @@ it.each([
 ])('decides whether %s requires reading all guests again', (_title, changed, expected) => {
   const doc = changed === undefined ? undefined : { path, text: changed, revision: 2 };
   expect(changesNames({ path, doc }, place, names)).toBe(expected);
+});
+
+it('parses only the configs that have changed since the last call', () => {
+  const parsed: ParsedNames = new Map();
+  const hostnames = (hostname: string, revision: number) => {
+    const docs = [{ path, text: text.replace('web', hostname), revision }];
+    return natNames({ list: () => docs }, place, [], parsed).map((name) => name.hostname);
+  };
+  expect([hostnames('web', 1), hostnames('unread', 1), hostnames('db', 2)]).toEqual([
+    ['web'],
+    ['web'],
+    ['db'],
+  ]);
+  expect(natNames({ list: () => [] }, place, [], parsed)).toEqual([]);
 });

@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@ryokan/api/errors.ts';
-import type { Change, ConfigStore } from '../../config-store/store.ts';
+import type { Change, ConfigStore, Doc } from '../../config-store/store.ts';
 import { every } from '../../host/every.ts';
 import {
   type NatName,
@@ -24,11 +24,35 @@ import { netDevicesOf } from './net-devices.ts';
 
 const checkIntervalMs = 15_000;
 
-/** A guest keeps its place, and with it its name, until it is renamed or leaves the bridge. */
+interface Place {
+  readonly node: string;
+  readonly bridge: string;
+}
+
+/** The names in each config, by its path. */
+export type ParsedNames = Map<string, { readonly key: string; readonly names: readonly NatName[] }>;
+
+function namesIn({ path, text }: Doc, bridge: string): NatName[] {
+  const vmid = parseGuestPath(path)?.vmid;
+  if (vmid === undefined || !text.includes(`bridge=${bridge}`)) return [];
+  const { properties } = salvageConfigFile(text).file;
+  const hostname = properties.name ?? properties.hostname;
+  return (properties.template === '1' ? [] : netDevicesOf(properties)).flatMap((device) =>
+    device.bridge === bridge && device.mac
+      ? [{ vmid, mac: device.mac, ...(hostname ? { hostname } : {}) }]
+      : [],
+  );
+}
+
+/**
+ * A guest keeps its place, and with it its name, until it is renamed or leaves the bridge. A caller that passes the same
+ * `parsed` again saves the parsing of the unchanged configs.
+ */
 export function natNames(
   store: Pick<ConfigStore, 'list'>,
-  { node, bridge }: { readonly node: string; readonly bridge: string },
+  { node, bridge }: Place,
   previous: readonly NatName[],
+  parsed: ParsedNames = new Map(),
 ): NatName[] {
   const claimOf = ({ vmid, hostname }: NatName) => `${vmid} ${dnsLabel(hostname)}`;
   const places = new Map(previous.map((name, index) => [claimOf(name), index]));
@@ -38,27 +62,23 @@ export function natNames(
     const formerName = formerNames.get(`${claimOf(name)} ${name.mac}`);
     return formerName && name.hostname ? { ...name, formerName } : name;
   };
-  return store
-    .list(`nodes/${node}/`)
-    .flatMap(({ path, text }) => {
-      const vmid = parseGuestPath(path)?.vmid;
-      if (vmid === undefined || !text.includes(`bridge=${bridge}`)) return [];
-      const { properties } = salvageConfigFile(text).file;
-      const hostname = properties.name ?? properties.hostname;
-      return (properties.template === '1' ? [] : netDevicesOf(properties)).flatMap((device) =>
-        device.bridge === bridge && device.mac
-          ? [{ vmid, mac: device.mac, ...(hostname ? { hostname } : {}) }]
-          : [],
-      );
-    })
-    .map(withFormerName)
-    .sort((a, b) => placeOf(a) - placeOf(b) || a.vmid - b.vmid);
+  const earlier = new Map(parsed);
+  parsed.clear();
+  for (const doc of store.list(`nodes/${node}/`)) {
+    const [key, known] = [`${bridge} ${doc.revision}`, earlier.get(doc.path)];
+    const entry = known?.key === key ? known : { key, names: namesIn(doc, bridge) };
+    if (entry.names.length > 0) parsed.set(doc.path, entry);
+  }
+  return [...parsed.values()]
+    .flatMap(({ names }) => names.map((name) => ({ name, place: placeOf(name) })))
+    .sort((a, b) => a.place - b.place || a.name.vmid - b.name.vmid)
+    .map(({ name }) => withFormerName(name));
 }
 
 /** Returns whether a change of a document can alter `names`. Most cannot, and then no other config needs to be parsed. */
 export function changesNames(
   { path, doc }: Pick<Change, 'path' | 'doc'>,
-  place: { readonly node: string; readonly bridge: string },
+  place: Place,
   names: readonly NatName[],
 ): boolean {
   const vmid = parseGuestPath(path)?.vmid;
@@ -82,7 +102,8 @@ export async function watchNatBridge(
   let lastFailure = '';
   /** The bridge, identified by its MAC address, for which the names are current. */
   let namedBridge: string | undefined;
-  let known: { readonly place: Parameters<typeof natNames>[1]; readonly names: NatName[] } | undefined;
+  let known: { readonly place: Place; readonly names: NatName[] } | undefined;
+  const parsed: ParsedNames = new Map();
   /** The devices that have left the configs, and whose leases have not been freed yet. */
   let departed: NatName[] = [];
   const updateNames = async () => {
@@ -91,7 +112,7 @@ export async function watchNatBridge(
     namedBridge = bridge.mac;
     const previous = natNamesFile.read(host);
     const place = { node: settings.node, bridge: bridge.name };
-    const names = natNames(store, place, previous ?? []);
+    const names = natNames(store, place, previous ?? [], parsed);
     known = { place, names };
     if (isDeepStrictEqual(names, previous)) return false;
     await natNamesFile.write(host, names);
