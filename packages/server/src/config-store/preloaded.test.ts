@@ -11,3 +11,11 @@ test('returns the documents of many guests with a bounded number of queries', as
   expect(found.flatMap((doc) => doc?.path ?? [])).toEqual(['vmlist/1099']);
   expect(get.mock.calls.length).toBeLessThanOrEqual(300);
 });
+
+test('loads no guest configs for a report that reads only the backup states', () => {
+  const store = new MemoryStore();
+  const list = vi.spyOn(store, 'list');
+  const view = withPreloadedGuests(store);
+  for (let vmid = 100; vmid < 1100; vmid++) view.get(`backup-state/${vmid}.json`);
+  expect(list.mock.calls).toEqual([['backup-state/']]);
+});

@@ -14,7 +14,7 @@ import { isEnabled, jobs, jobsCfg, runsFolder } from '../tasks/jobs/jobs.ts';
 import { isInFuture } from '../util/future-time.ts';
 import { TimeSlices } from '../util/time-slices.ts';
 import { expiredSnapshots, markedGuests } from './expiry.ts';
-import { ownSnapshots, type SnapshotGuest, selectedBy, snapshotGuests, snapshotJobSection } from './jobs.ts';
+import { guestReader, ownSnapshots, type SnapshotGuest, selectedBy, snapshotJobSection } from './jobs.ts';
 import { lackOfSpace } from './space.ts';
 
 /** An expired snapshot may outlast a long backup without being reported. */
@@ -58,9 +58,10 @@ async function spaceFindings(
   const findings: Finding[] = [];
   const localVmids = store
     .list(`nodes/${settings.node}/`)
-    .flatMap(({ path }) => parseGuestPath(path)?.vmid ?? []);
+    .flatMap(({ path }) => parseGuestPath(path)?.vmid ?? [])
+    .sort((a, b) => a - b);
   const slices = new TimeSlices();
-  for (const guest of snapshotGuests(store, localVmids)) {
+  for (const guest of (await slices.map(localVmids, guestReader(store))).flat()) {
     if (slices.isOver) await slices.next();
     const { vmid, node } = guest;
     if (node !== settings.node || !selections.some((selects) => selects(guest))) continue;

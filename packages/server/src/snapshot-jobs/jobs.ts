@@ -11,7 +11,8 @@ import { type Candidate, selectionIn, selectionOf } from '../backup/core/job-sel
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { withPreloadedGuests } from '../config-store/preloaded.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { type GuestConfigFile, salvageConfigFile } from '../guests/core/config/config-file.ts';
+import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
+import { salvageCached } from '../guests/core/config/parse-cache.ts';
 import { hasStandbyMark } from '../guests/core/config/standby-mark.ts';
 import { type GuestType, guestOwner, guestPath, usedVmids } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
@@ -47,14 +48,15 @@ export async function listSnapshotGuests(
   return (await new TimeSlices(signal).map(vmids, guestReader(store))).flat();
 }
 
-function guestReader(store: ConfigStore): (vmid: number) => SnapshotGuest[] {
+/** Returns a function for the guests of one request. Its result is empty for a guest that `snapshotGuests` omits. */
+export function guestReader(store: ConfigStore): (vmid: number) => SnapshotGuest[] {
   const users = readUserConfig(store);
   const guests = withPreloadedGuests(store);
   return (vmid) => {
     const owner = guestOwner(guests, vmid);
     const doc = owner && guests.get(guestPath(owner.type, owner.node, vmid));
     if (!doc) return [];
-    const { file, problems } = salvageConfigFile(doc.text);
+    const { file, problems } = salvageCached(doc.text);
     const { template, lock, tags } = file.properties;
     if (template === '1' || lock === 'create' || lock === 'clone' || hasStandbyMark(guests, vmid)) return [];
     return [{ ...owner, vmid, file, isDamaged: problems.length > 0, tags, pool: poolOf(users, vmid) }];

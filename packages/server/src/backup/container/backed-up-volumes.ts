@@ -66,7 +66,6 @@ export function hiddenVolumes(paths: ReadonlyMap<string, string>): Map<string, s
 /** Returns the mount points that are directories or devices of the node. They are never backed up. */
 export const hostMountsIn = (properties: ConfigProperties): ContainerVolume[] =>
   lxcMountKeys
-    .flatMap((key) =>
-      properties[key] === undefined ? [] : [{ key, value: parseVolume(key, properties[key]) }],
-    )
+    .filter((key) => properties[key] !== undefined)
+    .map((key) => ({ key, value: parseVolume(key, properties[key] ?? '') }))
     .filter(({ value }) => volumeKind(value) !== 'volume');

@@ -133,7 +133,9 @@ export function defineDocument(declaration: AnyDeclaration): object {
     .replaceAll('.', '\\.')
     .replace(placeholder, (_all, name: string) => `(?<${name}>${patterns[name] ?? '[^/]+'})`);
   const pattern = new RegExp(`^${source}$`);
-  const path = (...keys: Key[]) => template.replace(placeholder, () => String(keys.shift()));
+  // The result of `split` alternates between literal text and the names of the placeholders.
+  const [, ...literals] = template.split(placeholder).filter((_part, index) => index % 2 === 0);
+  const path = (...keys: Key[]) => literals.reduce((start, text, i) => `${start}${keys[i]}${text}`, prefix);
   const kind: DocumentKind = {
     ...declaration,
     template,

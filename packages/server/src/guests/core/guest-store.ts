@@ -19,6 +19,7 @@ import {
 } from './config/config-file.ts';
 import { mayHaveSecrets } from './config/config-secrets.ts';
 import { differOnlyInLabels, haveSameLabels, withLabelsOf } from './config/labels.ts';
+import { salvageCached } from './config/parse-cache.ts';
 import { assertNoUnfinishedRestore } from './config/unfinished-restore.ts';
 import { cancelDiskExpiry } from './disk-expiry.ts';
 
@@ -107,9 +108,6 @@ export function salvageGuest(
   return { vmid, path, revision, text, ...digestsOf(store, text), ...salvageConfigFile(text) };
 }
 
-/** By document, so that a store which returns the same object again also saves the parsing. */
-const salvagedProperties = new WeakMap<object, ConfigProperties>();
-
 /** Like `salvageGuest`, for a caller that needs only the main section. */
 export function guestProperties(
   store: ConfigStore,
@@ -117,10 +115,19 @@ export function guestProperties(
   node: string,
   vmid: number,
 ): ConfigProperties {
-  const { doc } = guestDocument(store, type, node, vmid);
-  const properties = salvagedProperties.get(doc) ?? salvageConfigFile(doc.text).file.properties;
-  salvagedProperties.set(doc, properties);
-  return properties;
+  return salvageCached(guestDocument(store, type, node, vmid).doc.text).file.properties;
+}
+
+/** Like `guestProperties`, but throws 'failed' if the config is damaged. */
+export function intactProperties(
+  store: ConfigStore,
+  type: GuestType,
+  node: string,
+  vmid: number,
+): ConfigProperties {
+  const { path, doc } = guestDocument(store, type, node, vmid);
+  const { file, problems } = salvageCached(doc.text);
+  return (problems.length > 0 ? parseConfigFile(doc.text, path) : file).properties;
 }
 
 /** Reads the config of a local guest, or returns undefined if the guest is not on this node. */

@@ -32,8 +32,9 @@ export function parseVmConfigChange(params: Readonly<Record<string, unknown>>): 
     : { ...change, set: { ...change.set, sshkeys: normalizeSshKeysOption(sshkeys) } };
 }
 
-export const isVolumeKey = (key: string): boolean =>
-  (qemuVolumeKeys as readonly string[]).includes(key) || (qemuUnusedKeys as readonly string[]).includes(key);
+const volumeKeys: ReadonlySet<string> = new Set([...qemuVolumeKeys, ...qemuUnusedKeys]);
+
+export const isVolumeKey = (key: string): boolean => volumeKeys.has(key);
 
 /** Returns the volume ID of a disk, or undefined for CD-ROM drives, empty drives and host paths. */
 export function volumeOf(key: string, text: string): string | undefined {

@@ -218,7 +218,8 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
     const view = withPreloadedGuests(store);
     return new TimeSlices(call.signal).map(all, ({ row, ...protection }) => {
       const { lastBackup, lastGood, isOverdue, isUpToDate, excludedDisks: excluded, test } = protection;
-      const failedOn = destinationProblems(guestName(view, row.vmid), protection.destinations);
+      const failing = protection.destinations.filter(({ problem, failure }) => problem || failure);
+      const failedOn = failing.length > 0 ? destinationProblems(guestName(view, row.vmid), failing) : [];
       return {
         ...row,
         node: protection.guest.node,

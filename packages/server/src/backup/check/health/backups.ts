@@ -35,7 +35,7 @@ export const backupsCheck = (
   recentTasks: () => readonly Pick<TaskRow, 'upid' | 'type' | 'endtime'>[] = () => [],
   defaultJobRemedy?: DefaultJobRemedy,
 ): HealthCheck => {
-  const coverageOf = diskCoverageReader(store);
+  const coverageOf = diskCoverageReader();
   const endedTasks = () =>
     recentTasks()
       .filter(({ type, endtime }) => inventoryTasks.has(type) && endtime !== undefined)
@@ -54,7 +54,7 @@ export const backupsCheck = (
         // A job can select the guests of a pool.
         store.get(userCfg)?.revision,
         endedTasks(),
-        coverageOf(guests()),
+        coverageOf(guests(), view),
         [...guests()].map(({ vmid, node, tags, template, lock }) => [
           ...[vmid, node, tags, template, lock === 'create', hasStandbyMark(view, vmid)],
           view.get(backupStatePath(vmid))?.revision,
@@ -68,18 +68,19 @@ export const backupsCheck = (
       const tasks = endedTasks();
       if (tasks.some((upid) => !knownTasks.includes(upid))) notBeforeMs = performance.now();
       knownTasks = tasks;
+      const view = withPreloadedGuests(store);
       const sorted = [...guests()]
         .filter(
-          (guest) => !isSelftestGuest(guest) && guest.lock !== 'create' && !hasStandbyMark(store, guest.vmid),
+          (guest) => !isSelftestGuest(guest) && guest.lock !== 'create' && !hasStandbyMark(view, guest.vmid),
         )
         .sort((a, b) => a.vmid - b.vmid);
-      const schedule = new BackupSchedule(store, nowMs());
+      const schedule = new BackupSchedule(withPreloadedGuests(store), nowMs());
       const listed = sorted
         .filter((guest) => {
           const own = schedule.jobsOf(guest);
           return own.jobs.length > 0
             ? own.trackedJobs.length > 0
-            : !guest.template && backupState(store, guest.vmid).sameDisk;
+            : !guest.template && backupState(view, guest.vmid).sameDisk;
         })
         .map(({ vmid }) => vmid);
       const states =

@@ -20,9 +20,9 @@ export function missingDiskFindings(protections: readonly Protection[]): Finding
 }
 
 /** Returns a function that summarizes which disks of each guest a backup includes. It parses only changed configs. */
-export function diskCoverageReader(store: ConfigStore): (guests: Iterable<{ vmid: number }>) => string[] {
+export function diskCoverageReader(): (guests: Iterable<{ vmid: number }>, store: ConfigStore) => string[] {
   let cache = new Map<number, { readonly revision: number | undefined; readonly summary: string }>();
-  const entryOf = (vmid: number) => {
+  const entryOf = (store: ConfigStore, vmid: number) => {
     const owner = guestOwner(store, vmid);
     const revision = owner && store.get(guestPath(owner.type, owner.node, vmid))?.revision;
     const cached = cache.get(vmid);
@@ -30,8 +30,8 @@ export function diskCoverageReader(store: ConfigStore): (guests: Iterable<{ vmid
     const disks = owner ? coveredDisks(store, owner.type, owner.node, vmid) : [];
     return { revision, summary: disks.map(({ key, included }) => `${key}=${Number(included)}`).join() };
   };
-  return (guests) => {
-    cache = new Map([...guests].map(({ vmid }) => [vmid, entryOf(vmid)]));
+  return (guests, store) => {
+    cache = new Map([...guests].map(({ vmid }) => [vmid, entryOf(store, vmid)]));
     return [...cache.values()].map(({ summary }) => summary);
   };
 }

@@ -3,7 +3,7 @@
 import { mkdir, rmdir } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
@@ -38,11 +38,9 @@ export function containerVolumes(
   mountPaths: Readonly<Record<string, string>> = {},
 ): ContainerVolume[] {
   const depth = ({ value }: ContainerVolume) => (value.mp ?? '').split('/').filter(Boolean).length;
-  return ['rootfs', ...lxcMountKeys]
-    .flatMap((key) => {
-      const text = values[key];
-      return text === undefined ? [] : [{ key, value: parseVolume(key, text) }];
-    })
+  return lxcVolumeKeys
+    .filter((key) => values[key] !== undefined)
+    .map((key) => ({ key, value: parseVolume(key, values[key] ?? '') }))
     .filter(({ value }) => volumeKind(value) === 'volume')
     .sort((a, b) => depth(a) - depth(b))
     .map(({ key, value }) => ({ key, value: mountPaths[key] ? { ...value, mp: mountPaths[key] } : value }));
