@@ -24,16 +24,16 @@ import { guestDriver } from './drivers.ts';
 
 export type KeptVolume = Volume & { readonly setAside: SetAsideRecord };
 
-/** Returns the set-aside volumes and the orphans of a storage. */
+export const listAllDisks = (services: Pick<GuestServices, 'storage'>, storage: string): Promise<Volume[]> =>
+  services.storage.list(storage, { content: 'images', withContainers: true, withTrash: true });
+
+/** Returns the set-aside volumes and the orphans of a storage. `listed` is a result of `listAllDisks`. */
 export async function listKeptVolumes(
   services: GuestServices & OrphanServices,
   storage: string,
+  listed?: readonly Volume[],
 ): Promise<KeptVolume[]> {
-  const volumes = await services.storage.list(storage, {
-    content: 'images',
-    withContainers: true,
-    withTrash: true,
-  });
+  const volumes = listed ?? (await listAllDisks(services, storage));
   if (volumes.length === 0) return [];
   const slices = new TimeSlices();
   const reason = msg`[storage.orphanReason] no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;

@@ -104,18 +104,19 @@ export async function attributeBackups(
 
 /**
  * Like `attributeBackups`, but a backup that makes older ones of its guest dispensable is only the last usable one if it
- * is complete. Rejects if that cannot be determined.
+ * is complete. Rejects if that cannot be determined. `unconfirmed` is the result of `attributeBackups`, if the caller has it.
  */
 export async function attributeConfirmed(
   services: GuestServices,
   volumes: readonly Volume[],
   read: Awaited<ReturnType<typeof readBackups>>,
   depth: Depth,
+  unconfirmed?: AttributedBackup[],
 ): Promise<AttributedBackup[]> {
   const unchecked = new Map(volumes.map((volume) => [volume.volid, volume]));
   const incomplete = new Set(volumes.map(({ volid }) => volid).filter((volid) => read.incomplete.has(volid)));
+  let backups = unconfirmed ?? (await attributeBackups(services, volumes, read));
   for (;;) {
-    const backups = await attributeBackups(services, volumes, { ...read, incomplete });
     const before = incomplete.size;
     for (const { volid, isLast, ctime } of backups) {
       const volume = unchecked.get(volid);
@@ -125,6 +126,7 @@ export async function attributeConfirmed(
         incomplete.add(volid);
     }
     if (incomplete.size === before) return backups;
+    backups = await attributeBackups(services, volumes, { ...read, incomplete });
   }
 }
 
@@ -161,7 +163,7 @@ export async function uncoveredBackups(
       caller.can(`/vms/${vmid}`, ['VM.Backup']);
     const unconfirmed = await attributeBackups(services, group, read);
     const backups = unconfirmed.some((backup) => whyUncovered(backup, isPruned, hasServer))
-      ? await attributeConfirmed(services, group, read, 'changed-files')
+      ? await attributeConfirmed(services, group, read, 'changed-files', unconfirmed)
       : unconfirmed;
     for (const { volid } of group) {
       const problem = read.problems.get(volid);

@@ -26,7 +26,7 @@ test('lists the disks of VMs and containers together', async () => {
   const services = testServices({ store, storage, tasks: { list: () => ({ rows: [] }) } });
   const { unknown = [] } = await reclaimableDisks(services, { can: () => true, authorize() {} }, 'local');
   expect(unknown.map(({ name }) => name)).toEqual(disks);
-  expect(list).toHaveBeenCalledTimes(2);
+  expect(list).toHaveBeenCalledTimes(1);
 }, 60_000);
 
 test('adds the copies that are the snapshots of a raw image to its size', async () => {

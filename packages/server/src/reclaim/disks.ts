@@ -5,7 +5,7 @@ import type { ReclaimableItem, ReclaimReport, SnapshotSize } from '@ryokan/api/m
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
-import { listKeptVolumes } from '../guests/recover-volume.ts';
+import { listAllDisks, listKeptVolumes } from '../guests/recover-volume.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import { mayReadVolume, type VolumeCaller } from '../storage/core/volume-access.ts';
 import { type DiskActivity, isRecentWrite, readDiskActivity } from '../storage/deletion/disk-activity.ts';
@@ -26,7 +26,8 @@ export async function reclaimableDisks(
   caller: VolumeCaller,
   storage: string,
 ): Promise<ReclaimReport> {
-  const volumes = await services.storage.list(storage, { content: 'images', withContainers: true });
+  const listed = await listAllDisks(services, storage);
+  const volumes = listed.filter(({ setAside }) => !setAside?.trash);
   // A linked clone needs its base even if no config names the clone.
   const bases = new Set(volumes.flatMap(({ parent }) => parent ?? []));
   const removable = volumes.filter(
@@ -38,7 +39,7 @@ export async function reclaimableDisks(
   const candidates = [
     ...unusedDisks(services, storage, removable),
     ...(caller.can(`/storage/${storage}`, ['Datastore.Allocate'])
-      ? await setAsideDisks(services, storage)
+      ? await setAsideDisks(services, storage, listed)
       : []),
   ].filter(({ name }) => !bases.has(name));
   const copies = await copySizes(services, storage, volumes, ({ volid }) =>
@@ -184,8 +185,9 @@ function unusedDisks(
 async function setAsideDisks(
   services: GuestServices & OrphanServices,
   storage: string,
+  listed: readonly Volume[],
 ): Promise<ReclaimableItem[]> {
-  const volumes = (await listKeptVolumes(services, storage))
+  const volumes = (await listKeptVolumes(services, storage, listed))
     // A guest on a node that has left the cluster may still be running on such a disk.
     .filter(({ setAside }) => !setAside.isSeparated)
     // The space of the trash already counts as free.

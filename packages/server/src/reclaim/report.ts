@@ -74,11 +74,13 @@ export async function reclaimReport(
   // Two storages may name the same folder or pool.
   const distinct = (list: 'items' | 'unknown') =>
     new Map(
-      reports.flatMap(({ config, [list]: items = [] }) =>
-        items.map(
-          (item) => [`${backendId(config, item.node)} ${parseVolumeId(item.name).name}`, item] as const,
-        ),
-      ),
+      reports.flatMap(({ config, [list]: items = [] }) => {
+        const backends = new Map<string, string>();
+        const backendOf = (node: string) => backends.getOrInsertComputed(node, () => backendId(config, node));
+        return items.map(
+          (item) => [`${backendOf(item.node)} ${parseVolumeId(item.name).name}`, item] as const,
+        );
+      }),
     ).values();
   const guests = withPreloadedGuests(store);
   const obstacles = new Map<number | undefined, UncheckedItem | undefined>();

@@ -9,7 +9,7 @@ import { retentionOf } from '../backup/core/options.ts';
 import { planRun } from '../backup/core/run-plan.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
+import { guestOwner, intactProperties } from '../guests/core/guest-store.ts';
 import { backendId, isShared } from '../storage/core/config/storage-config.ts';
 import { isEnabled, jobs, nextRun } from '../tasks/jobs/jobs.ts';
 
@@ -33,7 +33,7 @@ export function upcomingPrunesOn(
   return (vmid) => {
     const owner = guestOwner(store, vmid);
     if (!owner) return [];
-    const { tags } = readGuest(store, owner.type, owner.node, vmid).file.properties;
+    const { tags } = intactProperties(store, owner.type, owner.node, vmid);
     if (owner.node !== settings.node && !isOnAllNodes) return [];
     const guest = { vmid, node: owner.node, tags, pool: poolOf(users, vmid) };
     rules ??= pruneRules(services, storage);

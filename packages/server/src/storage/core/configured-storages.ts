@@ -58,6 +58,7 @@ class Manager implements ManagerContext {
   readonly trash: TrashServices;
   readonly logEviction: (line: AnyText) => void;
   readonly listings = new Coalescer<VolumeInfo[]>();
+  private readonly backupIndexes = new Map<string, BackupIndex>();
 
   constructor(options: StorageManagerOptions) {
     const { store, paths, node, log, logToTask = () => {}, types = storageTypes } = options;
@@ -79,7 +80,7 @@ class Manager implements ManagerContext {
   }
 
   backupIndex(storage: string): BackupIndex {
-    return new BackupIndex(this.paths.root, storage);
+    return this.backupIndexes.getOrInsertComputed(storage, () => new BackupIndex(this.paths.root, storage));
   }
 
   configs(): StorageConfig[] {

@@ -112,6 +112,8 @@ function indexConfigs(
     for (const key of new Set([name, fileOf(name)])) byName.set(key, [...(byName.get(key) ?? []), user]);
   };
   for (const { line, ...place } of configLines({ list: () => docs })) {
+    // Apart from the colon after its key, such a line has nothing that a volume ID or a path needs.
+    if (place.key !== undefined && !line.includes('/') && !line.includes(':', place.key.length + 1)) continue;
     const user = { ...place, isClone: false, isSameVolume: shared || place.node === node };
     if (user.key === undefined) damaged.push({ line, user });
     for (const word of line.split(/[\s,="']+/)) {

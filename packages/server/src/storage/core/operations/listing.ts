@@ -1,6 +1,9 @@
 /** Lists volumes, and adds to what their driver reports the records that the nodes keep about them. */
+
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import type { SetAsideRecords } from '../../deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from '../../deletion/staged-volumes.ts';
 import { withVolumeIdInErrors } from '../../images/volume-ids.ts';
@@ -28,12 +31,8 @@ export async function list(
   const infos = await manager.listings.run(JSON.stringify([storage, driverContent, vmid, reread]), listing);
   if (vmid === undefined && (content ?? 'backup') === 'backup')
     manager.backupIndex?.(storage).retain(infos, () => manager.configs().map((config) => config.storage));
-  // Look up each owner only once, because there may be thousands of volumes.
-  const owners = new Map<number, boolean>();
-  for (const { vmid, content } of infos)
-    if (content === 'images' && vmid !== undefined && !owners.has(vmid))
-      owners.set(vmid, isContainerVmid(manager, vmid));
-  const isContainer = (vmid: number) => owners.get(vmid) === true;
+  const guests = withPreloadedGuests(manager.store);
+  const isContainer = (vmid: number) => isContainerVmid(guests, vmid);
   const records = setAsideRecords(manager, storage);
   const failed = failedVerifications(manager, storage).names();
   const volumes = infos
@@ -51,14 +50,14 @@ export async function info(manager: ManagerContext, volid: string): Promise<Volu
   return volumeOf(
     storage,
     info,
-    (vmid) => isContainerVmid(manager, vmid),
+    (vmid) => isContainerVmid(manager.store, vmid),
     setAsideRecords(manager, storage),
     failed,
   );
 }
 
-function isContainerVmid(manager: ManagerContext, vmid: number): boolean {
-  return manager.store.get(catalog.guestClaim.path(vmid))?.text.startsWith('lxc ') ?? false;
+function isContainerVmid(store: ConfigStore, vmid: number): boolean {
+  return store.get(catalog.guestClaim.path(vmid))?.text.startsWith('lxc ') ?? false;
 }
 
 function volumeOf(

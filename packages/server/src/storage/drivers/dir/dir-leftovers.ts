@@ -1,4 +1,5 @@
 /** Finds and removes the staging files and orphaned snapshots in the directories of a `dir` or `btrfs` storage. */
+
 import { lstat, readdir, realpath, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -12,6 +13,7 @@ import { deleteSubvolume, isSubvolume, removeWithSubvolumes } from '../../tools/
 import { parseCopyName } from './copy-snapshots.ts';
 import { notFound } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
+import { findMatching } from './found-files.ts';
 
 type Found = Pick<Leftover, 'name' | 'kind' | 'vmid' | 'image'> & { readonly path: string };
 
@@ -47,10 +49,7 @@ async function find(layout: DirLayout): Promise<Found[]> {
     for (const file of await namesIn(layout.folder(content)))
       if (file.startsWith(stagingPrefix))
         found.push({ name: `${content}/${file}`, path: layout.filePath(content, file), kind: 'temporary' });
-  const owners = (await readdir(layout.folder('images'), { withFileTypes: true }).catch(ignoreMissing)) ?? [];
-  for (const owner of owners) {
-    if (!owner.isDirectory() || !/^[1-9]\d{2,8}$/.test(owner.name)) continue;
-    const vmid = Number(owner.name);
+  for (const vmid of await ownersOfOtherFiles(layout)) {
     const files = await namesIn(layout.imageFolder(vmid));
     for (const file of files) {
       const path = join(layout.imageFolder(vmid), file);
@@ -59,6 +58,19 @@ async function find(layout: DirLayout): Promise<Found[]> {
     }
   }
   return found;
+}
+
+/** Most image directories hold only ordinary disks, and one search rules them out faster than reading each of them. */
+async function ownersOfOtherFiles(layout: DirLayout): Promise<Set<number>> {
+  const disk = '.*/(vm|base)-[0-9]+-(disk|aside)-[0-9a-f]+\\.[a-z0-9]+';
+  const wanted = ['-mindepth', '2', '-maxdepth', '2', '-regextype', 'posix-extended', '!', '-regex', disk];
+  const others = await findMatching(layout.folder('images'), wanted);
+  return new Set(
+    others
+      .flatMap(({ name }) => /^[1-9]\d{2,8}(?=\/)/.exec(name) ?? [])
+      .sort()
+      .map(Number),
+  );
 }
 
 /** Classifies an entry of an image directory. Returns undefined if it is not a leftover. */
