@@ -1,4 +1,5 @@
 /** Health check for guests of this node whose disks no longer exist. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -11,6 +12,7 @@ import { guestName } from '../../../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../../../host/health-check.ts';
 import { backupStrategies } from '../../strategies.ts';
 import { findAbsentMount } from './absent-mounts.ts';
+import { listedDisks } from './plan.ts';
 
 interface Disk extends GuestDisk {
   readonly vmid: number;
@@ -75,9 +77,7 @@ async function absentDisks(
   storage: string,
   disks: readonly Disk[],
 ): Promise<Disk[]> {
-  const listed = new Set<string>();
-  for (const content of ['images', 'rootdir'] as const)
-    for (const { volid } of await services.storage.list(storage, { content })) listed.add(volid);
+  const listed = await listedDisks(services, storage);
   const absent: Disk[] = [];
   for (const disk of disks)
     if (!listed.has(disk.volid) && !(await volumeExists(services, disk.volid))) absent.push(disk);

@@ -1,4 +1,5 @@
 /** Finds the guests of this node whose disks are missing, and what a backup can restore of them. Changes nothing. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { GuestWithMissingDisks } from '@ryokan/api/methods/backup/missing-disks.ts';
 import {
@@ -8,6 +9,7 @@ import {
   tryParseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, asSentence, msg, withTexts } from '@ryokan/api/text.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../../guests/core/driver.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
@@ -15,12 +17,13 @@ import {
   assertGuestUnlocked,
   type GuestType,
   guestOwner,
-  salvageGuest,
+  guestProperties,
   usedVmids,
 } from '../../../guests/core/guest-store.ts';
 import { attachedVolumesIn, volumeExists } from '../../../guests/core/owned-volumes.ts';
 import { parseStartup, warnOfAbsentGuests } from '../../../guests/startup-order.ts';
 import { lacksFileSystem } from '../../../storage/core/activation/own-file-system.ts';
+import { TimeSlices } from '../../../util/time-slices.ts';
 import { backupStrategies } from '../../strategies.ts';
 import { findAbsentMount } from './absent-mounts.ts';
 import { listBackups, type SearchContext, type UsableBackup, usableBackups } from './backups.ts';
@@ -63,10 +66,14 @@ export async function planRecovery(context: RecoveryContext): Promise<PlannedGue
   const { services, signal } = context;
   const planned: PlannedGuest[] = [];
   let backups: ReturnType<typeof listBackups> | undefined;
-  for (const guest of guestsInOrder(context)) {
+  const guests = guestsInOrder(context);
+  const isListed = guests.length > maxGuestsWithoutListing ? diskListing(services) : undefined;
+  const slices = new TimeSlices();
+  for (const guest of guests) {
+    if (slices.isOver) await slices.next();
     signal.throwIfAborted();
     try {
-      const missing = await missingDisks(services, guest, context);
+      const missing = await missingDisks(services, guest, context, isListed);
       if (missing.length === 0) continue;
       assertIdle(services, guest);
       backups ??= listBackups(context);
@@ -79,6 +86,21 @@ export async function planRecovery(context: RecoveryContext): Promise<PlannedGue
   return planned;
 }
 
+const maxGuestsWithoutListing = 20;
+
+/** Returns a function that lists each storage once. A disk that is not listed must still be looked up. */
+function diskListing(services: GuestServices): (volid: string) => Promise<boolean> {
+  const listings = new Map<string, Promise<ReadonlySet<string> | undefined>>();
+  const list = (storage: string) => listedDisks(services, storage).catch(() => undefined);
+  return async (volid) =>
+    (await listings.getOrInsertComputed(volid.split(':')[0] ?? '', list))?.has(volid) ?? false;
+}
+
+export async function listedDisks(services: GuestServices, storage: string): Promise<Set<string>> {
+  const volumes = await services.storage.list(storage, { content: 'images', withContainers: true });
+  return new Set(volumes.map(({ volid }) => volid));
+}
+
 function guestsInOrder({
   services: { store, settings },
   vmids,
@@ -88,15 +110,12 @@ function guestsInOrder({
   const rank = ({ properties }: LocalGuest) =>
     properties.template === '1' ? -1 : parseStartup(properties.startup).order;
   warnOfAbsentGuests({ store, settings }, vmids, { warn });
+  const view = withPreloadedGuests(store);
   return [...(vmids ?? usedVmids(store))]
     .flatMap((vmid) => {
-      const owner = guestOwner(store, vmid);
+      const owner = guestOwner(view, vmid);
       if (owner?.node !== settings.node || !mayRestore(vmid)) return [];
-      return {
-        type: owner.type,
-        vmid,
-        properties: salvageGuest(store, owner.type, owner.node, vmid).file.properties,
-      };
+      return { type: owner.type, vmid, properties: guestProperties(view, owner.type, owner.node, vmid) };
     })
     .sort((a, b) => rank(a) - rank(b) || a.vmid - b.vmid);
 }
@@ -109,21 +128,24 @@ export async function missingDisks(
   services: GuestServices,
   { type, properties }: LocalGuest,
   { targetStorage, warn }: Pick<RecoveryContext, 'targetStorage' | 'warn'>,
+  isListed?: (volid: string) => Promise<boolean>,
 ): Promise<GuestDisk[]> {
   const missing: GuestDisk[] = [];
   for (const disk of attachedVolumesIn(properties, backupStrategies[type].driver.config)) {
     let offline: AnyText | undefined;
-    const exists = await volumeExists(services, disk.volid).catch((cause: unknown) => {
-      if (lacksFileSystem(cause)) {
-        offline = asSentence(textOf(cause));
-        return false;
-      }
-      throw new RyokanError(
-        'state',
-        msg`[diskRecovery.diskUnknown] it is unknown whether '${disk.volid}' exists. Bring its storage online, or remove the storage if it is lost. Cause: ${textOf(cause)}`,
-        { cause },
-      );
-    });
+    const exists =
+      (await isListed?.(disk.volid)) ||
+      (await volumeExists(services, disk.volid).catch((cause: unknown) => {
+        if (lacksFileSystem(cause)) {
+          offline = asSentence(textOf(cause));
+          return false;
+        }
+        throw new RyokanError(
+          'state',
+          msg`[diskRecovery.diskUnknown] it is unknown whether '${disk.volid}' exists. Bring its storage online, or remove the storage if it is lost. Cause: ${textOf(cause)}`,
+          { cause },
+        );
+      }));
     const absentMount = exists
       ? undefined
       : ((await findAbsentMount(services, parseVolumeId(disk.volid).storage)) ?? offline);

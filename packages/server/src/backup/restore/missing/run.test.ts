@@ -1,4 +1,5 @@
 /** Tests the recovery of renamed disks, templates and linked clones on a real folder. */
+
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -10,6 +11,7 @@ import { addChunk } from '../../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../../storage/datastore/index-file.ts';
 import { UndoTable, undoRecords } from '../../../tasks/undo.ts';
 import { findAbsentMount } from './absent-mounts.ts';
+import { planRecovery } from './plan.ts';
 import { runRecovery } from './run.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -156,4 +158,27 @@ test('says why it does not start a guest, and how to start it', async () => {
   const lines: string[] = [];
   await recover(testTask({ log: (line) => lines.push(String(line)) }), undefined, true);
   expect(lines.at(-1)).toMatch(/not set to start at boot.*ryokan start 100$/);
+});
+
+test('looks up only the disks that the listing of their storage lacks, if there are many guests', async () => {
+  const { services } = bed;
+  const vmids = Array.from({ length: 25 }, (_, index) => 100 + index);
+  for (const vmid of vmids) {
+    await registerGuest(
+      services.store,
+      'qemu',
+      'pve1',
+      vmid,
+      `scsi0: local:${vmid}/vm-${vmid}-disk-0.raw\n`,
+      'test',
+    );
+    const folder = join(services.paths.storage, `images/${vmid}`);
+    await mkdir(folder, { recursive: true });
+    if (vmid !== 110) await writeFile(join(folder, `vm-${vmid}-disk-0.raw`), 'data');
+  }
+  const info = vi.spyOn(services.storage, 'info');
+  const request = { vmids: undefined, targetStorage: undefined, mayRestore: () => true };
+  const planned = await planRecovery({ ...testTask(), ...request, services });
+  expect(planned.map(({ vmid }) => vmid)).toEqual([110]);
+  expect(info.mock.calls).toEqual([['local:110/vm-110-disk-0.raw']]);
 });
