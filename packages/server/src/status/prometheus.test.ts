@@ -11,7 +11,7 @@ const never = {
   lastGoodTest: undefined,
 };
 
-const lines = prometheusText({
+const text = await prometheusText({
   now: 1000,
   rows: [
     { id: 'node/pve2', type: 'node', node: 'pve2', status: 'offline' },
@@ -44,7 +44,8 @@ const lines = prometheusText({
       findings: [],
     })
     .set(101, { ...never, status: 'none', findings: ['no-job'] }),
-}).split('\n');
+});
+const lines = text.split('\n');
 
 const samples = (name: string) =>
   lines.filter((line) => line.startsWith(`${name}{`)).map((line) => line.slice(name.length));

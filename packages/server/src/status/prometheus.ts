@@ -8,6 +8,7 @@ import type { BackupTimes } from '../backup/core/guest-state.ts';
 import type { Members } from '../cluster/members-document.ts';
 import type { ReportedFinding } from '../host/health-reader.ts';
 import { apiVersion, runningVersion } from '../host/version.ts';
+import { TimeSlices } from '../util/time-slices.ts';
 import type { ResourceRow } from './resource-row.ts';
 
 export interface ClusterState {
@@ -55,40 +56,43 @@ const isGuest = ({ type }: ResourceRow): boolean => type === 'qemu' || type === 
 const isMeasured = ({ status }: ResourceRow): boolean =>
   status !== 'unknown' && status !== 'offline' && status !== 'disabled';
 
-export function prometheusText(state: ClusterState): string {
-  const rows = state.rows.filter((row) => isGuest(row) || row.type === 'node' || row.type === 'storage');
-  return [
-    ...usageFamilies(rows, state),
-    ...infoFamilies(rows, state),
-    ...backupFamilies(rows, state),
-    ...findingFamilies(state.findings),
-  ].join('');
+/** Yields to other requests between two metrics, because each has a line per guest. */
+export async function prometheusText(state: ClusterState): Promise<string> {
+  return (await new TimeSlices().map(families(state), (text) => text)).join('');
 }
 
-function usageFamilies(rows: readonly ResourceRow[], { members, hasQuorum }: ClusterState): string[] {
+function* families(state: ClusterState): Generator<string> {
+  const rows = state.rows.filter((row) => isGuest(row) || row.type === 'node' || row.type === 'storage');
+  yield* usageFamilies(rows, state);
+  yield* infoFamilies(rows, state);
+  yield* backupFamilies(rows, state);
+  yield* findingFamilies(state.findings);
+}
+
+function* usageFamilies(
+  rows: readonly ResourceRow[],
+  { members, hasQuorum }: ClusterState,
+): Generator<string> {
   const labeled = rows.map((row) => ({ row, labels: labelText({ id: row.id }) }));
   const measured = labeled.filter(({ row }) => isMeasured(row));
   const quorum: Sample[] = members ? [[labelText({ id: `cluster/${members.name}` }), Number(hasQuorum)]] : [];
-  return [
-    family('pve_up', '1 if the cluster has quorum, or the node, guest or storage is online.', [
-      ...quorum,
-      ...labeled
-        .filter(({ row }) => row.status !== 'disabled')
-        .map(({ row, labels }): Sample => [labels, Number(upStatuses.has(row.status))]),
-    ]),
-    ...usageMetrics.map(([key, name, help]) =>
-      family(
-        name,
-        help,
-        measured.map(({ row, labels }) => [labels, row[key]]),
-      ),
-    ),
-    family(
-      'pve_storage_shared',
-      '1 if the storage is shared between nodes.',
-      labeled.map(({ row, labels }) => [labels, row.shared]),
-    ),
-  ];
+  yield family('pve_up', '1 if the cluster has quorum, or the node, guest or storage is online.', [
+    ...quorum,
+    ...labeled
+      .filter(({ row }) => row.status !== 'disabled')
+      .map(({ row, labels }): Sample => [labels, Number(upStatuses.has(row.status))]),
+  ]);
+  for (const [key, name, help] of usageMetrics)
+    yield family(
+      name,
+      help,
+      measured.map(({ row, labels }) => [labels, row[key]]),
+    );
+  yield family(
+    'pve_storage_shared',
+    '1 if the storage is shared between nodes.',
+    labeled.map(({ row, labels }) => [labels, row.shared]),
+  );
 }
 
 function infoFamilies(rows: readonly ResourceRow[], { members, hasQuorum }: ClusterState): string[] {

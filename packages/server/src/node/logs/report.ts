@@ -1,4 +1,5 @@
 /** Builds the system report: the output of diagnostic programs, and the configuration without secrets. */
+
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -6,6 +7,7 @@ import { parseGuestPath } from '../../guests/core/guest-store.ts';
 import { errorCode, readDirOrEmpty } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { TimeSlices } from '../../util/time-slices.ts';
 import { maySeeDocument, type Reader, shownText, withoutCredentials } from './shown-config.ts';
 
 export interface ReportItem {
@@ -74,12 +76,11 @@ function sectionsOf({ store, node, reader, general, cluster, ceph, signal }: Rep
       return withoutCredentials(stdout || stderr);
     },
   });
-  const visible = store
-    .list('')
-    .filter(({ path }) => maySeeDocument(reader, path) && (parseGuestPath(path)?.node ?? node) === node);
+  const stored = store.list('');
   const documents = (pattern: RegExp): ReportItem[] =>
-    visible
-      .filter(({ path }) => pattern.test(path))
+    stored
+      .filter(({ path }) => pattern.test(path) && (parseGuestPath(path)?.node ?? node) === node)
+      .filter(({ path }) => maySeeDocument(reader, path))
       .map(({ path, text }) => ({ title: `cat /etc/pve/${path}`, read: () => shownText(path, text) }));
   return {
     'general system info': [
@@ -138,9 +139,11 @@ function sectionsOf({ store, node, reader, general, cluster, ceph, signal }: Rep
 export async function systemReport(sources: ReportSources): Promise<string> {
   const items = Object.entries(sectionsOf(sources)).flatMap(([name, section]) => [name, ...section]);
   const parts = items.map((item) => (typeof item === 'string' ? `\n==== ${item} ====\n` : ''));
+  const slices = new TimeSlices();
   await mapConcurrent(items.length, concurrency, async (index) => {
     const item = items[index];
     if (typeof item !== 'object') return;
+    if (slices.isOver) await slices.next();
     const output = await (async () => item.read())().catch((error: unknown) =>
       /\bENOENT\)$/.test(messageOf(error))
         ? 'not installed'

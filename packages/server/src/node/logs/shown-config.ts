@@ -30,7 +30,7 @@ const freeTextKey =
   /^(?:description|comments?|notes(?:-template)?|consent-text|sshkeys|boot-test-.*|lxc\.(?:environment|hook|(?:init|execute)\.cmd).*|(?:pre-|post-)?(?:up|down))$/;
 const secretWord = 'pass(?:word|wd|phrase)?|secret|token|psk|keyring|key|credentials?';
 const secretKey = new RegExp(`(?:${secretWord})\\d*$`, 'i');
-const secretMember = new RegExp(`(${secretWord})\\d*=.*`, 'i');
+const secretMember = new RegExp(`(${secretWord})\\d*=.*`, 'gi');
 
 /** Hides the credentials in URLs, and everything from a member such as `password=` to the end of the line. */
 export const withoutCredentials = (text: string): string =>
@@ -38,7 +38,7 @@ export const withoutCredentials = (text: string): string =>
     .replace(/:\/\/\S+@/g, `://${hidden}@`)
     .replace(/=iscsi:\S+@/g, `=iscsi:${hidden}@`)
     .replace(/(:\/\/[^\s?]+\?)\S+/g, `$1${hidden}`)
-    .replace(new RegExp(secretMember, 'gi'), `$1=${hidden}`);
+    .replace(secretMember, `$1=${hidden}`);
 
 /** Returns a line of a config file without its secrets and comments. */
 export function shownLine(path: string, line: string): string {

@@ -25,7 +25,7 @@ export function prometheusHandler(table: HandlerTable, services: DaemonServices)
       [...guests.all()],
       (guest) => [guest.vmid, protectionOf(guest, backups.of(guest.vmid, schedule.store), schedule)] as const,
     );
-    const text = prometheusText({
+    const text = await prometheusText({
       now: Math.floor(Date.now() / 1000),
       rows: resources.listFor(call),
       members: membership.members,
