@@ -2,12 +2,15 @@
  * Benchmarks the start and the shutdown of 50 containers of the image `tiny`, in each way that users have. Their init
  * pauses for 2 s in a shutdown. RYOKAN_BENCH_WAYS limits the run to some ways, such as `calls,bulk`.
  */
+import { lxcRunPaths } from '@ryokan/server/guests/lxc/run-paths.ts';
+import { dataPaths } from '@ryokan/server/host/paths.ts';
+import { readPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { ensureTiny } from '../../test/support/images/built-in-image.ts';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../../test/support/node/node.ts';
 import { sleep } from '../../test/support/node/wait.ts';
 import { type BenchContext, type Measured, single } from '../lib/figure.ts';
-import { childrenNamed, procFile } from '../lib/processes.ts';
+import { childrenNamed, procFile, withDescendants } from '../lib/processes.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 
 const count = 50;
@@ -95,7 +98,20 @@ async function measure(bench: Bench, way: string, action: Action): Promise<Measu
       unit: 's',
       ours: single(treeCpuSeconds([daemon, ...workers()]) - cpuBefore),
     },
+    ...(action === 'start' ? [containerCpu(bench)] : []),
   ];
+}
+
+/** LXC detaches the monitor of a container, so no process of the node accounts for its CPU time. */
+function containerCpu({ node, vmids }: Bench): Measured {
+  const monitors = vmids.flatMap(
+    (vmid) => readPidFile(lxcRunPaths(dataPaths(node.dataDir), vmid).pid)?.pid ?? [],
+  );
+  return {
+    name: '  CPU time of LXC and of the containers',
+    unit: 's',
+    ours: single(treeCpuSeconds(monitors.flatMap(withDescendants))),
+  };
 }
 
 /** Includes the children that have exited. These are the fields 14 to 17 in proc_pid_stat(5), in hundredths of a second. */

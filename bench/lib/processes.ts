@@ -45,11 +45,13 @@ export function cpuSeconds(pids: readonly number[]): number {
 }
 
 /** Reads the kernel's list of children, because a scan of all processes would take CPU time from the measured work. */
+const childrenOf = (parent: number): number[] =>
+  procFile(parent, `task/${parent}/children`).split(' ').map(Number).filter(Boolean);
+
 export const childrenNamed = (parent: number, name: string): number[] =>
-  procFile(parent, `task/${parent}/children`)
-    .split(' ')
-    .map(Number)
-    .filter((pid) => procFile(pid, 'comm').trim() === name.slice(0, 15));
+  childrenOf(parent).filter((pid) => procFile(pid, 'comm').trim() === name.slice(0, 15));
+
+export const withDescendants = (pid: number): number[] => [pid, ...childrenOf(pid).flatMap(withDescendants)];
 
 /**
  * Polls the memory usage of the child processes of `parent` that are called `name`. `stop` returns the
