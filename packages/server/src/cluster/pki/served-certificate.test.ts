@@ -3,6 +3,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from '
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { secureContextOf } from '../../host/net/peer-https-agent.ts';
 import { createAuthority, createKey, issueCertificate } from './issuing.ts';
 import { loadCertificate, replaceAuthority } from './node-certificate.ts';
 import { readServedCertificate, ServedCertificate } from './served-certificate.ts';
@@ -146,4 +147,10 @@ test('renews a node certificate from an earlier CA once all nodes are online', a
   expect(published()).toBe(old);
   await served.reconcile(users());
   expect(read('node.pem')).not.toBe(expiring);
+});
+
+test('loads the identity once for the connections to all nodes, and again after it has changed', async () => {
+  const first = secureContextOf(await loadCertificate(folder, 'pve1'));
+  expect(secureContextOf(readServedCertificate(folder))).toBe(first);
+  expect(secureContextOf(await loadCertificate(join(folder, 'other'), 'pve2'))).not.toBe(first);
 });

@@ -28,13 +28,19 @@ const isUrgent = ({ cert }: NodeCertificate): boolean =>
   expiresWithin(new X509Certificate(cert), urgentBeforeExpiryMs);
 const servedFile = (folder: string): string => join(folder, 'served.pem');
 
+/** Each call to another node reads the file, and parsing it takes most of that time. */
+let lastRead: NodeCertificate | undefined;
+
 export function readServedCertificate(folder: string): NodeCertificate {
   const text = readTextIfPresent(servedFile(folder));
   // The file is missing until the daemon has started for the first time.
   if (text === undefined) return readCertificateFiles(folder);
   const start = text.indexOf('-----BEGIN CERTIFICATE-----');
   const cert = text.slice(start);
-  return { cert, key: text.slice(0, start), fingerprint: new X509Certificate(cert).fingerprint256 };
+  const fingerprint =
+    lastRead?.cert === cert ? lastRead.fingerprint : new X509Certificate(cert).fingerprint256;
+  lastRead = { cert, key: text.slice(0, start), fingerprint };
+  return lastRead;
 }
 
 export const hasServedCertificate = (folder: string): boolean => existsSync(servedFile(folder));

@@ -5,7 +5,7 @@
  */
 import { Agent } from 'node:https';
 import type { Duplex } from 'node:stream';
-import { connect } from 'node:tls';
+import { connect, createSecureContext, type SecureContext } from 'node:tls';
 import { textOf } from '@ryokan/api/errors.ts';
 import { nodeServerName, nodeWebServerName } from '@ryokan/api/host-port.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -64,6 +64,16 @@ const fallbackDelay = deadline(700, 'cpu');
 const avoidMs = 30_000;
 const avoidedUntil = new Map<string, number>();
 
+let lastContext: (Partial<NodeIdentity> & { readonly context: SecureContext }) | undefined;
+
+/** A request about the cluster connects to all nodes at once, and loading the key for each would stall the daemon. */
+export function secureContextOf({ cert, key }: Partial<NodeIdentity> = {}): SecureContext {
+  if (!lastContext || lastContext.cert !== cert || lastContext.key !== key)
+    // Without `ca`, the first connection of each process spends 40 ms on loading the public authorities.
+    lastContext = { cert, key, context: createSecureContext({ cert, key, ca: [] }) };
+  return lastContext.context;
+}
+
 export class PeerHttpsAgent extends Agent {
   constructor(
     private readonly node: NodeAddress,
@@ -120,12 +130,9 @@ export class PeerHttpsAgent extends Agent {
       host,
       port,
       servername: identityFingerprint === undefined ? nodeServerName : nodeWebServerName,
-      cert: identity?.cert,
-      key: identity?.key,
+      secureContext: secureContextOf(identity),
       // The certificate is verified by fingerprint below.
       rejectUnauthorized: false,
-      // Without this, the first connection of each process spends 40 ms on loading the public authorities.
-      ca: [],
       ALPNProtocols: ['http/1.1'],
     });
     const fail = (cause: Error) => {
