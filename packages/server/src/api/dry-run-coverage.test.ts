@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import { administrationHandlers } from '../daemon/administration.ts';
 import { sharedHandlers } from '../daemon/composition.ts';
 import { type Entry, HandlerTable } from './handler-table.ts';
+import { standbyHandlers } from './handlers/backup/standby.ts';
 import { daemonHandlers } from './handlers/index.ts';
 
 /** A stub for any object. Registering handlers only creates closures, so the services are never used. */
@@ -54,6 +55,7 @@ test('every mutating method supports dry runs, apart from the listed exceptions'
   const table = new HandlerTable();
   const services = anything as Parameters<typeof daemonHandlers>[1];
   sharedHandlers(table, services);
+  standbyHandlers(table, services);
   administrationHandlers(table, services);
   daemonHandlers(table, services);
   const mutating = table

@@ -11,7 +11,6 @@ import { sessionHandlers } from '../api/handlers/access/access-sessions.ts';
 import { secondFactorHandlers } from '../api/handlers/access/access-tfa.ts';
 import { accessUserHandlers } from '../api/handlers/access/access-users.ts';
 import { missingDisksHandlers } from '../api/handlers/backup/missing-disks.ts';
-import { standbyHandlers } from '../api/handlers/backup/standby.ts';
 import { rehearsalHandlers } from '../api/handlers/backup/standby-rehearsal.ts';
 import { cephConfigHandlers } from '../api/handlers/ceph/config.ts';
 import { cephControlHandlers } from '../api/handlers/ceph/control.ts';
@@ -94,7 +93,6 @@ export function administrationHandlers(table: HandlerTable, services: Services):
   rescanHandlers(table, services);
   trashHandlers(table, services);
   missingDisksHandlers(table, services);
-  standbyHandlers(table, services);
   rehearsalHandlers(table, services);
   quotaHandlers(table, services);
   classHandlers(table, services);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { AuditLog } from '../access/audit/audit-log.ts';
 import { initializeAccess } from '../access/initialize.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
+import { standbyHandlers } from '../api/handlers/backup/standby.ts';
 import { daemonHandlers } from '../api/handlers/index.ts';
 import type { LxcDaemonServices } from '../api/handlers/lxc/services.ts';
 import type { QemuDaemonServices } from '../api/handlers/qemu/services.ts';
@@ -169,6 +170,7 @@ async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core
     },
   });
   if (!tasks) throw new Error('no task manager');
+  standbyHandlers(core.table, core.services);
   registerAdministration(core);
   return { core, tasks };
 }

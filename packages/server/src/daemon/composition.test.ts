@@ -2,6 +2,7 @@ import { allMethods } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
 import { expect, it } from 'vitest';
 import { HandlerTable } from '../api/handler-table.ts';
+import { standbyHandlers } from '../api/handlers/backup/standby.ts';
 import type { Services } from '../node/services.ts';
 import { UndoTable } from '../tasks/undo.ts';
 import { administrationHandlers } from './administration.ts';
@@ -13,6 +14,7 @@ const anything: object = new Proxy(() => anything, { get: () => anything });
 it('registers a worker handler for every task method', () => {
   const table = new HandlerTable();
   sharedHandlers(table, anything as Services);
+  standbyHandlers(table, anything as Services);
   administrationHandlers(table, anything as Services);
   const tasks = allMethods().filter((method) => method.task !== undefined);
   expect(tasks.length).toBeGreaterThan(50);

@@ -55,6 +55,7 @@ class TaskWorker {
   private readonly callingUpid = new AsyncLocalStorage<string>();
   private socket: Socket | undefined;
 
+  private standby: Promise<void> | undefined;
   private administration: Promise<void> | undefined;
 
   constructor(private readonly core: Core) {
@@ -65,6 +66,14 @@ class TaskWorker {
   calling(): RunningJob | undefined {
     if (this.jobs.size === 1) return this.jobs.values().next().value;
     return this.jobs.get(this.callingUpid.getStore() ?? '');
+  }
+
+  /** Standbys are updated all day, and loading the other rare handlers would take a large part of each update. */
+  private loadStandby(): Promise<void> {
+    this.standby ??= import('../api/handlers/backup/standby.ts').then(({ standbyHandlers }) =>
+      standbyHandlers(this.core.table, this.core.services),
+    );
+    return this.standby;
   }
 
   private loadAdministration(): Promise<void> {
@@ -136,6 +145,7 @@ class TaskWorker {
     const succeeded = await runTask(
       current,
       async (task) => {
+        if (!table.get(current.method)) await this.loadStandby();
         if (!table.get(current.method)) await this.loadAdministration();
         const entry = table.get(current.method);
         if (entry?.kind !== 'task') throw new Error(`'${current.method}' is not a task`);
