@@ -17,6 +17,7 @@ import {
   chunkBytes,
   compareDigests,
   findChangedChunks,
+  type LoadedChunks,
   verifyChunks,
   writeChunks,
 } from '../../../storage/copy/blocks/changed-chunks.ts';
@@ -46,7 +47,12 @@ interface Target extends GuestDisk {
   readonly device: string;
   readonly size: number;
   readonly changed: ChangedChunks;
+  /** Filled by the verification if the changes are small. */
+  readonly loaded: LoadedChunks;
 }
+
+/** Changes of up to 64 MiB stay in memory after their verification, so that they are fetched and hashed only once. */
+const maxLoadedChunks = 16;
 
 export function prepareVmDifferential(
   services: GuestServices,
@@ -66,13 +72,14 @@ export function prepareVmDifferential(
     const missing: MappedDisk[] = [];
     for (const disk of disks.filter(({ key }) => key in properties)) {
       const target = await findTarget(run, disk, source.sizes.get(disk.device), [present, properties]);
-      if (target) targets.push({ ...target, changed: await compare(run, target) });
+      if (target) targets.push({ ...target, changed: await compare(run, target), loaded: new Map() });
       else missing.push(disk);
     }
     const overwritten = targets.map(({ key }) => key);
     const allocated = Object.fromEntries(missing.map(({ key }) => [key, properties[key] ?? '']));
+    const isSmall = targets.reduce((sum, { changed }) => sum + changed.size, 0) <= maxLoadedChunks;
     if ((await options.beforeChange({ overwritten, allocated })).needsVerification)
-      for (const target of targets) await verify(run, target);
+      for (const target of targets) await verify(run, target, isSmall);
     const created = missing.length > 0 ? await fillDisks(services, vmid, source, missing, options, task) : [];
     const retained = retainedDisks(present, properties, disks);
     const rest = Object.entries(properties).filter(([key]) => !(key in retained));
@@ -122,7 +129,7 @@ async function findTarget(
   { key, device, format }: MappedDisk,
   savedSize: number | undefined,
   configs: readonly [present: ConfigProperties, saved: ConfigProperties],
-): Promise<Omit<Target, 'changed'> | undefined> {
+): Promise<Omit<Target, 'changed' | 'loaded'> | undefined> {
   const volid = options.replaceable.get(key);
   if (volid === undefined || savedSize === undefined) return undefined;
   const { size, format: presentFormat } = await services.storage.info(volid);
@@ -183,7 +190,7 @@ async function withVolume<T>(
   return withImage(await services.storage.imageSource(volid), { ...options, ...access }, work);
 }
 
-async function compare(run: Run, target: Omit<Target, 'changed'>): Promise<ChangedChunks> {
+async function compare(run: Run, target: Omit<Target, 'changed' | 'loaded'>): Promise<ChangedChunks> {
   const { key, volid, device, size } = target;
   const wanted = await contentOf(run, device);
   const known = size === wanted.size ? await knownIndex(run.services, run.vmid, target, wanted) : undefined;
@@ -197,19 +204,19 @@ async function compare(run: Run, target: Omit<Target, 'changed'>): Promise<Chang
   return withVolume(run, volid, false, (disk) => findChangedChunks(disk, wanted, options));
 }
 
-async function verify(run: Run, { device, changed }: Target): Promise<void> {
+async function verify(run: Run, { device, changed, loaded }: Target, keepsData: boolean): Promise<void> {
   const options = chunkOptions(run, msg`[backup.verifyingNote] verifying`);
-  await verifyChunks(await contentOf(run, device), changed, options);
+  await verifyChunks(await contentOf(run, device), changed, options, keepsData ? loaded : undefined);
 }
 
 async function write(run: Run, target: Target): Promise<void> {
   const { services, vmid, task } = run;
-  const { key, volid, device, size, changed } = target;
+  const { key, volid, device, size, changed, loaded } = target;
   const wanted = await contentOf(run, device);
   const options = chunkOptions(run, msg`[task.restoring] restoring`);
   const { driver } = await driverOf(services, volid);
   const writeAll = async (disk: NbdClient) => {
-    const bytes = await writeChunks(disk, wanted, changed, options);
+    const bytes = await writeChunks(disk, wanted, changed, options, loaded);
     // In such a thin pool, the first write to a block exposes old data next to it.
     if ((await driver.zeroesNewBlocks?.()) === false)
       await writeChunks(disk, wanted, await findChangedChunks(disk, wanted, options), options);

@@ -4,7 +4,7 @@
  * interruption, because neither relies on a record of its progress.
  */
 
-import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
+import { releasePooledBuffer, takePooledBuffer, withPooledBuffer } from '../../../host/native/buffer-pool.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { NbdClient } from '../../images/nbd/client.ts';
 import { isAllZeros } from './compare.ts';
@@ -111,37 +111,57 @@ export async function findChangedChunks(
   return changed;
 }
 
-/** Fetches the chunks and discards them, so that a damaged source is noticed before the first write. */
+/** Pooled buffers by chunk number. Each holds the verified data of its chunk, followed by zeros. */
+export type LoadedChunks = Map<number, Buffer>;
+
+/**
+ * Fetches the chunks, so that a damaged source is noticed before the first write. With `loaded`, they stay in memory
+ * for `writeChunks`. Otherwise they are discarded.
+ */
 export const verifyChunks = (
   wanted: ChunkedContent,
   chunks: ChunkSet,
   options: ChunkOptions,
+  loaded?: LoadedChunks,
 ): Promise<void> =>
-  forEachChunk(chunks, options, async (chunk, memory) => void (await fetchChunk(wanted, chunk, memory)));
+  forEachChunk(chunks, options, async (chunk) => {
+    if (loaded) loaded.set(chunk, await loadChunk(wanted, chunk));
+    else await withPooledBuffer((memory) => fetchChunk(wanted, chunk, memory));
+  });
 
-/** Writes the blocks of these chunks that differ, and returns their size in bytes. The caller must flush the disk. */
+/**
+ * Writes the blocks of these chunks that differ, and returns their size in bytes. It takes the chunks in `loaded` out of
+ * that map instead of fetching them. The caller must flush the disk.
+ */
 export async function writeChunks(
   disk: Pick<NbdClient, 'size' | 'read' | 'write' | 'writeZeroes'>,
   wanted: ChunkedContent,
   chunks: ChunkSet,
   options: ChunkOptions,
+  loaded?: LoadedChunks,
 ): Promise<number> {
   assertFits(disk, wanted);
   let written = 0;
-  await forEachChunk(chunks, options, async (chunk, memory) => {
+  await forEachChunk(chunks, options, async (chunk) => {
     const [offset, length] = [chunk * chunkBytes, lengthIn(disk.size, chunk)];
-    const fetched = await fetchChunk(wanted, chunk, memory);
-    const data = memory.subarray(0, length);
-    fetched.copy(data);
-    data.fill(0, fetched.length);
+    const memory = loaded?.get(chunk) ?? (await loadChunk(wanted, chunk));
+    loaded?.delete(chunk);
     await withPooledBuffer(async (other) => {
       const present = other.subarray(0, length);
       await disk.read(offset, present);
-      const bytes = await writeDifferences(disk, offset, present, data);
+      const bytes = await writeDifferences(disk, offset, present, memory.subarray(0, length));
       written += bytes;
     });
+    releasePooledBuffer(memory);
   });
   return written;
+}
+
+/** Returns a pooled buffer with the data of the chunk, followed by zeros. */
+async function loadChunk(wanted: ChunkedContent, chunk: number): Promise<Buffer> {
+  const memory = await takePooledBuffer();
+  const fetched = await fetchChunk(wanted, chunk, memory);
+  return memory.fill(0, fetched.copy(memory), chunkBytes);
 }
 
 /** Returns an empty buffer for a chunk of zeros. */
@@ -155,14 +175,14 @@ async function fetchChunk(wanted: ChunkedContent, chunk: number, memory: Buffer)
 function forEachChunk(
   chunks: ChunkSet,
   { concurrency, signal, onProgress }: ChunkOptions,
-  work: (chunk: number, memory: Buffer) => Promise<void>,
+  work: (chunk: number) => Promise<void>,
 ): Promise<void> {
   const numbers = chunks[Symbol.iterator]();
   let done = 0;
   return mapConcurrent(chunks.size, concurrency, async () => {
     signal.throwIfAborted();
     const next = numbers.next();
-    if (!next.done) await withPooledBuffer((memory) => work(next.value, memory));
+    if (!next.done) await work(next.value);
     done++;
     onProgress?.(done / chunks.size);
   });
