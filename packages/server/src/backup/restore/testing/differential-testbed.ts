@@ -7,6 +7,7 @@ import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import type { Datastore } from '../../../storage/datastore/datastore.ts';
+import { NbdClient } from '../../../storage/images/nbd/client.ts';
 import { planRun } from '../../core/run-plan.ts';
 import { backupStrategies } from '../../strategies.ts';
 import { type DifferentialRequest, restoreDifferentially } from '../differential.ts';
@@ -76,8 +77,9 @@ export class DifferentialBed {
   }
 
   /**
-   * Restores with a failure from the given step on. A step is a commit to the config store or the read of a chunk. Returns
-   * false if the restore has fewer steps.
+   * Restores with a failure from the given step on. A step is a commit to the config store or the read of a chunk. Without
+   * a snapshot, a write to a disk is a step too, because all chunks may have been read before the first one.
+   * Returns false if the restore has fewer steps.
    */
   async interruptAt(step: number, archive: string, options?: Partial<DifferentialRequest>): Promise<boolean> {
     const { services } = this.bed;
@@ -85,6 +87,7 @@ export class DifferentialBed {
     const datastore = await this.datastore();
     const { commit } = store;
     const { open } = datastore;
+    const { write } = NbdClient.prototype;
     let steps = 0;
     const failing =
       <Args extends unknown[], Result>(work: (...args: Args) => Promise<Result>) =>
@@ -96,6 +99,10 @@ export class DifferentialBed {
       backup.chunk = failing(backup.chunk.bind(backup));
       return backup;
     };
+    if (options?.takesSnapshot === false)
+      NbdClient.prototype.write = function (this: NbdClient, offset, data) {
+        return failing(write.bind(this))(offset, data);
+      };
     try {
       await this.restore(archive, options);
       return false;
@@ -103,7 +110,7 @@ export class DifferentialBed {
       if (steps <= step) throw error;
       return true;
     } finally {
-      [store.commit, datastore.open] = [commit, open];
+      [store.commit, datastore.open, NbdClient.prototype.write] = [commit, open, write];
       for (const name of Object.keys(this.file.snapshots))
         await abandonSnapshot(services, guestDrivers[this.type], vmid, name);
     }
