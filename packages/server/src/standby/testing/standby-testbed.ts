@@ -20,6 +20,7 @@ import {
   type StoredBackup,
 } from '../../storage/datastore/datastore.ts';
 import { chunkSize, digestsIn, FixedIndex } from '../../storage/datastore/index-file.ts';
+import { NbdClient } from '../../storage/images/nbd/client.ts';
 import { registerStorageUndos } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoRecord } from '../../tasks/undo.ts';
@@ -206,7 +207,7 @@ export class StandbyBed {
 
   /**
    * Runs a task whose worker dies at the given step, after which its undos run as they would in the daemon. A step is a
-   * commit, the read of a chunk, or a change to a volume or backup. Returns false if it has died.
+   * commit, the read of a chunk, a write to a disk, or a change to a volume or backup. Returns false if it has died.
    */
   async task(work: (task: TaskContext) => Promise<void>, step = Number.POSITIVE_INFINITY): Promise<boolean> {
     [this.log, this.fetched] = ['', 0];
@@ -254,9 +255,9 @@ export class StandbyBed {
     ) => {
       const original = object[key] as (...args: unknown[]) => Promise<never>;
       if (wrapped.has(original)) return;
-      const wrapper = async (...args: unknown[]) => {
+      const wrapper = async function (this: T, ...args: unknown[]) {
         before();
-        const result = await original.apply(object, args);
+        const result = await original.apply(this, args);
         after?.(result, args[0]);
         return result;
       };
@@ -275,6 +276,7 @@ export class StandbyBed {
       });
     };
     wrap(store, 'commit');
+    wrap(NbdClient.prototype, 'write');
     for (const key of ['allocate', 'remove', 'setAttributes'] as const) wrap(storage, key);
     wrap(storage, 'driver', { before() {}, after: watch });
     return () => {
