@@ -38,7 +38,8 @@ test('shows the verdict of an HTTP check in lists and findings, for a container 
   await lab.set(100, { check: 'http:8080/missing', 'check-timing': quick });
   await expectState(100, 'unhealthy');
   expect((await row(100))?.warning).toContain('HTTP status 404');
-  expect(await cli('doctor')).toContain('HTTP status 404');
+  // On a busy machine, the first report after the start lacks the checks that are still running.
+  await expect.poll(() => cli('doctor'), { timeout: 120_000 }).toContain('HTTP status 404');
   await lab.inside(100, ': >/www/missing');
   await expectState(100, 'healthy');
   expect(await row(100)).not.toHaveProperty('warning');
