@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileContent, fileContents } from '@ryokan/api/schema/volume-id.ts';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Bench, expectErrorCode, fileNames, MiB } from './conformance-bench.ts';
 
 /** `getBench` returns the storage for the current test. */
@@ -120,7 +120,11 @@ export function fileChecks(getBench: () => Bench): void {
           notes: 'zwei\nZeilen 日本',
           protected: true,
         });
-        expect(await bench.driver.list({ content })).toEqual([await bench.driver.info(volume)]);
+        // A file has no version in the first moments after a change.
+        await vi.waitFor(
+          async () => expect(await bench.driver.list({ content })).toEqual([await bench.driver.info(volume)]),
+          10_000,
+        );
         await expectErrorCode('state', bench.driver.remove(volume));
         await bench.driver.setAttributes(volume, { protected: false });
         expect((await bench.driver.info(volume)).notes).toBe('zwei\nZeilen 日本');
