@@ -107,8 +107,11 @@ describe.each([2, 3, 4, 5])('data format %i', (format) => {
     const before = new Map(Object.entries({ ...recorded.shapes, ...recorded.values }));
     // Removed on purpose; see scripts/check/interface/corrections.ts.
     before.delete(`${base}/resources`);
-    const removedDefault = '/plugins/storage/plugin: result[].schema.krbd.default is gone';
-    const isUnexpected = (change: string) => change !== removedDefault && !liftedSnapshotLimit.test(change);
+    const removedDefaults = ['krbd', 'is_mountpoint'].map(
+      (option) => `/plugins/storage/plugin: result[].schema.${option}.default is gone`,
+    );
+    const isUnexpected = (change: string) =>
+      !removedDefaults.includes(change) && !liftedSnapshotLimit.test(change);
     expect(before.size).toBeGreaterThan(100);
     // Usage figures appear with the first samples after a start.
     await vi.waitFor(async () => {
