@@ -1,8 +1,9 @@
 /** Tests the cache of unpacked images: what a further container gets, what it must not get, and when the cache gives way. */
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { fileVersion } from '../../../packages/server/src/storage/backup-index/file-version.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
 import { writePaddedImage } from '../../support/images/padded-image.ts';
 import { mountSparseFileSystem, type SparseFileSystem } from '../../support/storage/sparse-file-system.ts';
@@ -92,15 +93,46 @@ test('a second update to the same image copies its root, and keeps the data', {
   expect(await lab.inside(101, 'cat /data/seed /version')).toBe('onetwo');
 });
 
-test('a damaged entry fails one creation, and is then replaced', { timeout: 120_000 }, async () => {
-  const folder = join(ext4.path, '.unpacked-images');
-  await rm(folder, { recursive: true, force: true });
-  await writeImage('damaged.tar', '');
-  await create(100, 'files', 'damaged.tar');
-  const [entry = ''] = await readdir(folder);
-  await rm(join(folder, entry, '1'));
-  await expect(create(101, 'files', 'damaged.tar')).rejects.toThrow('could not be copied');
-  expect(await create(101, 'files', 'damaged.tar')).toBe(false);
+describe('a damaged entry', { timeout: 120_000 }, () => {
+  /** Creates container 100, and returns the path of the new entry. */
+  async function newEntry(storage: string, { path }: SparseFileSystem): Promise<string> {
+    const folder = join(path, '.unpacked-images');
+    const before = await readdir(folder).catch((): string[] => []);
+    await writeImage('damaged.tar', '');
+    await create(100, storage, 'damaged.tar');
+    return join(folder, (await readdir(folder)).find((name) => !before.includes(name)) ?? 'none');
+  }
+
+  test('is replaced if an image has been overwritten, truncated or deleted', async () => {
+    const entry = await newEntry('files', ext4);
+    await writeFile(join(entry, '0'), 'XXXX', { flag: 'r+' });
+    expect(await create(101, 'files', 'damaged.tar')).toBe(false);
+    await truncate(join(entry, '0'), 10 * 1024 ** 2);
+    expect(await create(102, 'files', 'damaged.tar')).toBe(false);
+    await rm(join(entry, '1'));
+    expect(await create(103, 'files', 'damaged.tar')).toBe(false);
+    expect(await create(104, 'files', 'damaged.tar')).toBe(true);
+  });
+
+  test('is replaced if a subvolume has been made writable', async () => {
+    const subvolume = join(await newEntry('subvols', btrfs), '0');
+    await expect(writeFile(join(subvolume, 'added'), '')).rejects.toThrow('EROFS');
+    await run('btrfs', ['property', 'set', '-ts', subvolume, 'ro', 'false']);
+    expect(await create(101, 'subvols', 'damaged.tar')).toBe(false);
+    expect(await create(102, 'subvols', 'damaged.tar')).toBe(true);
+  });
+
+  test('fails only one creation if it looks unchanged and cannot be mounted', async () => {
+    const entry = await newEntry('files', ext4);
+    const [image, recordPath] = [join(entry, '0'), join(entry, 'image.json')];
+    await truncate(image, 10 * 1024 ** 2);
+    const record = JSON.parse(await readFile(recordPath, 'utf8')) as { versions: unknown[] };
+    await expect.poll(async () => fileVersion(await stat(image))).toBeDefined();
+    record.versions[0] = fileVersion(await stat(image));
+    await writeFile(recordPath, JSON.stringify(record));
+    await expect(create(101, 'files', 'damaged.tar')).rejects.toThrow('extracts the image anew');
+    expect(await create(101, 'files', 'damaged.tar')).toBe(false);
+  });
 });
 
 test('an entry expires, and all give way when the storage fills up', { timeout: 180_000 }, async () => {

@@ -59,11 +59,13 @@ export async function setSubvolumeReadOnly(path: string): Promise<void> {
   await btrfs(['property', 'set', '-ts', path, 'ro', 'true']);
 }
 
+export async function isSubvolumeReadOnly(path: string): Promise<boolean> {
+  return (await btrfs(['property', 'get', '-ts', path, 'ro'])).stdout.includes('ro=true');
+}
+
 /** Like `renameNoReplace`. A read-only subvolume cannot change its directory, so it is writable meanwhile. */
 export async function moveSubvolume(from: string, to: string): Promise<boolean> {
-  const isReadOnly = async () =>
-    (await btrfs(['property', 'get', '-ts', from, 'ro'])).stdout.includes('ro=true');
-  if (dirname(from) === dirname(to) || !(await isReadOnly())) return renameNoReplace(from, to);
+  if (dirname(from) === dirname(to) || !(await isSubvolumeReadOnly(from))) return renameNoReplace(from, to);
   await btrfs(['property', 'set', '-f', '-ts', from, 'ro', 'false']);
   let isMoved = false;
   try {

@@ -10,9 +10,9 @@ import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
 import { requireLxcConfig } from '../config.ts';
 import { runContainerSetup } from '../lifecycle/run-setup.ts';
-import { unpackTemplate } from '../template/unpack.ts';
-import { unpackOnce } from '../template/unpack-once.ts';
-import { containerVolumes, withVolumes } from '../volumes/task-mount.ts';
+import { type UnpackedTemplate, unpackTemplate } from '../template/unpack.ts';
+import { withUnpackedVolumes } from '../template/unpack-once.ts';
+import { containerVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, parseVolume } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { formatImageSettings, parseImageSettings } from './image-settings.ts';
@@ -50,9 +50,7 @@ export async function unpackNewRoot(
       log,
     });
   const volumes = containerVolumes({ rootfs: created });
-  const unpacked = await unpackOnce(owner, volumes, archive, context, unpack);
-  const settings = await withVolumes(owner, volumes, context, async (root) => {
-    const { program } = unpacked ?? (await unpack(root));
+  const setUp = async (root: string, { program }: UnpackedTemplate) => {
     if (!program)
       throw new RyokanError(
         'parameter',
@@ -65,7 +63,8 @@ export async function unpackNewRoot(
       await runContainerSetup({ vmid, root, ids, config, log });
     }
     return stored;
-  });
+  };
+  const settings = await withUnpackedVolumes(owner, volumes, archive, context, unpack, setUp);
   return { volid: parseVolume('rootfs', created).volume, settings };
 }
 

@@ -27,8 +27,8 @@ import { detectSystem } from '../setup/detect.ts';
 import { needsDefaultNesting } from '../setup/nesting.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { programOptions } from '../template/oci-program.ts';
-import { type UnpackOptions, unpackTemplate } from '../template/unpack.ts';
-import { unpackOnce } from '../template/unpack-once.ts';
+import { type UnpackedTemplate, type UnpackOptions, unpackTemplate } from '../template/unpack.ts';
+import { withUnpackedVolumes } from '../template/unpack-once.ts';
 import { withoutFilledVolumes } from '../volumes/filled-volumes.ts';
 import { containerVolumes, mountedVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
@@ -180,9 +180,7 @@ async function populateVolumes(
       log: (line) => context.log(line),
     });
   const usesCache = areAllNew && !restores && !pace && !ignoresErrors;
-  const unpacked = usesCache ? await unpackOnce(owner, volumes, archive, context, unpack) : undefined;
-  const populate = async (root: string) => {
-    const { program, image } = unpacked ?? (await unpack(root));
+  const populate = async (root: string, { program, image }: UnpackedTemplate) => {
     if (restores) return warnOfFullVolumes(vmid, root, context);
     const tree = new ContainerTree(root, ids);
     if (program) Object.assign(values, programOptions(values, program.settings, image));
@@ -209,7 +207,9 @@ async function populateVolumes(
       onNoLogin: () => context.log(noLogin(vmid)),
     });
   };
-  await withVolumes(owner, volumes, context, populate, { flushesEarly: restores });
+  if (usesCache) return withUnpackedVolumes(owner, volumes, archive, context, unpack, populate);
+  const fill = async (root: string) => populate(root, await unpack(root));
+  await withVolumes(owner, volumes, context, fill, { flushesEarly: restores });
 }
 
 /**

@@ -20,17 +20,42 @@ import type { UnpackedTemplate } from './unpack.ts';
 const minArchiveBytes = 16 * 1024 ** 2;
 
 /**
- * Leaves the volumes as `unpack` would, and unmounted. Returns undefined, without writing anything, if the cache does not
- * apply. The caller must have allocated all volumes, and authorized the user to read the archive. It must also mount
- * them with `withVolumes` afterward, which syncs them.
+ * Fills the volumes as `unpack` would, from the cache if it applies, and calls `work` while they are mounted. The caller must
+ * have allocated all volumes, and authorized the user to read the archive.
  */
-export async function unpackOnce(
+export async function withUnpackedVolumes<T>(
   owner: VolumeOwner,
   volumes: readonly ContainerVolume[],
   archive: string,
   context: ChangeContext,
   unpack: (root: string) => Promise<UnpackedTemplate>,
-): Promise<UnpackedTemplate | undefined> {
+  work: (root: string, unpacked: UnpackedTemplate) => Promise<T>,
+): Promise<T> {
+  const filled = await unpackOnce(owner, volumes, archive, context, unpack);
+  let isMounted = false;
+  try {
+    return await withVolumes(owner, volumes, context, async (root) => {
+      isMounted = true;
+      return work(root, filled?.unpacked ?? (await unpack(root)));
+    });
+  } catch (cause) {
+    // A failing disk can damage an entry without changing its version.
+    if (isMounted || !filled?.source) throw cause;
+    return discard(filled.source, basename(archive), context, cause);
+  }
+}
+
+/**
+ * Leaves the volumes filled and unmounted, but not synced. `source` is the entry that they were copied from. Returns
+ * undefined, without writing anything, if the cache does not apply.
+ */
+async function unpackOnce(
+  owner: VolumeOwner,
+  volumes: readonly ContainerVolume[],
+  archive: string,
+  context: ChangeContext,
+  unpack: (root: string) => Promise<UnpackedTemplate>,
+): Promise<{ unpacked: UnpackedTemplate; source?: UnpackedImageEntry } | undefined> {
   // `unpack` reports an archive that cannot be read.
   const bytes = (await stat(archive).catch(() => undefined))?.size ?? 0;
   if (bytes < minArchiveBytes) return undefined;
@@ -40,8 +65,11 @@ export async function unpackOnce(
   const paths = await Promise.all(volumes.map(({ value }) => owner.services.storage.path(value.volume)));
   const cached = await entry.find();
   if (cached) {
-    await load(entry, paths, basename(archive), context);
-    return { image: cached.image, program: containerProgram(cached.image.config) };
+    const name = basename(archive);
+    await entry.load(paths, context).catch((cause: unknown) => discard(entry, name, context, cause));
+    context.log(msg`[lxc.unpackedEarlier] copied the files of '${name}' from an earlier extraction`);
+    const { image } = cached;
+    return { unpacked: { image, program: containerProgram(image.config) }, source: entry };
   }
   if (!(await entry.fits(bytes)) || !(await isImageArchive(archive).catch(() => false))) return undefined;
   // The copy is taken before the setup writes the host name, the password and the keys.
@@ -53,7 +81,7 @@ export async function unpackOnce(
     context.signal.throwIfAborted();
     context.log(msg`[lxc.unpackedNotCached] the extracted image could not be cached: ${textOf(error)}`);
   }
-  return unpacked;
+  return { unpacked };
 }
 
 /** Returns undefined unless all volumes are on one storage in a local file system. */
@@ -74,22 +102,18 @@ async function entryFor(
   return new UnpackedImageEntry(services.paths, { id, path }, key);
 }
 
-async function load(
+/** Removes an entry that could not be used, and throws. */
+async function discard(
   entry: UnpackedImageEntry,
-  paths: readonly string[],
   name: string,
   context: ChangeContext,
-): Promise<void> {
-  try {
-    await entry.load(paths, context);
-  } catch (cause) {
-    context.signal.throwIfAborted();
-    await entry.remove();
-    throw new RyokanError(
-      cause instanceof RyokanError ? cause.code : 'failed',
-      msg`[lxc.unpackedNotCopied] the cached files of '${name}' could not be copied: ${textOf(cause)}. Try again, which extracts the image anew`,
-      { cause },
-    );
-  }
-  context.log(msg`[lxc.unpackedEarlier] copied the files of '${name}' from an earlier extraction`);
+  cause: unknown,
+): Promise<never> {
+  context.signal.throwIfAborted();
+  await entry.remove();
+  throw new RyokanError(
+    cause instanceof RyokanError ? cause.code : 'failed',
+    msg`[lxc.unpackedNotCopied] the cached files of '${name}' could not be copied: ${textOf(cause)}. Try again, which extracts the image anew`,
+    { cause },
+  );
 }

@@ -20,9 +20,12 @@ import { dirname, join } from 'node:path';
 import { errorCode, readDirOrEmpty, syncFolder } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { waitUntil } from '../../../util/wait-until.ts';
+import { fileVersion } from '../../backup-index/file-version.ts';
 import { copySparse } from '../../images/sparse-copy.ts';
 import {
   isSubvolume,
+  isSubvolumeReadOnly,
   limitSubvolume,
   removeWithSubvolumes,
   replaceSubvolume,
@@ -41,6 +44,13 @@ export interface UnpackedImage {
   readonly bytes: number;
 }
 
+interface EntryRecord extends UnpackedImage {
+  /** The `copyVersion` of each volume's copy when it was saved. */
+  readonly versions: readonly string[];
+}
+
+/** A new file has no version for up to 2 s, depending on the resolution of its timestamps. */
+const versionTimeoutMs = 3000;
 const retentionMs = 7 * 86_400_000;
 /** The cache takes at most this share of a file system. */
 const maxShare = 0.1;
@@ -76,10 +86,14 @@ export class UnpackedImageEntry {
     this.path = join(this.folder, key);
   }
 
-  /** Returns undefined if the entry does not exist. Otherwise it counts as used. */
+  /** Returns undefined if the entry does not exist, or has changed and is therefore removed. Otherwise it counts as used. */
   async find(): Promise<UnpackedImage | undefined> {
+    if (!(await lstat(this.path).catch(() => undefined))) return undefined;
     await utimes(this.path, new Date(), new Date()).catch(() => {});
-    return readRecord(this.path);
+    const record = await readRecord(this.path);
+    if (record && (await isUnchanged(this.path, record).catch(() => false))) return record;
+    await this.remove();
+    return undefined;
   }
 
   /** Replaces the content of new volumes, which must not be mounted. Images are not synced. */
@@ -107,13 +121,19 @@ export class UnpackedImageEntry {
     const staged = ownStagingPath(this.folder);
     try {
       await mkdir(staged);
+      const copies: string[] = [];
       for (const [index, path] of volumePaths.entries()) {
         const copy = join(staged, String(index));
-        if (await isSubvolume(path)) await snapshotSubvolume(path, copy);
+        if (await isSubvolume(path)) await snapshotSubvolume(path, copy, { readOnly: true });
         else await copySparse(path, copy, { signal, keepsReserve: true });
+        copies.push(copy);
       }
-      await writeFile(join(staged, recordName), JSON.stringify({ ...record, bytes }));
-      await run('sync', ['--', '.', ...(await readdir(staged))], { cwd: staged });
+      await run('sync', ['--', ...copies]);
+      const versions = await Promise.all(copies.map((copy) => waitForVersion(copy, signal)));
+      if (versions.includes(undefined)) return;
+      const text = JSON.stringify({ ...record, bytes, versions });
+      await writeFile(join(staged, recordName), text, { flush: true });
+      await syncFolder(staged);
       await rename(staged, this.path).catch((error: unknown) => {
         // Another task has been faster.
         if (errorCode(error) !== 'ENOTEMPTY') throw error;
@@ -174,10 +194,24 @@ function folderOf(paths: Paths, storage: string): string | undefined {
   }
 }
 
-const readRecord = (entry: string): Promise<UnpackedImage | undefined> =>
+const readRecord = (entry: string): Promise<EntryRecord | undefined> =>
   readFile(join(entry, recordName), 'utf8')
-    .then((text) => JSON.parse(text) as UnpackedImage)
+    .then((text) => JSON.parse(text) as EntryRecord)
     .catch(() => undefined);
+
+/** A subvolume cannot change while it is read-only. Returns undefined if a change could go unnoticed. */
+async function copyVersion(path: string): Promise<string | undefined> {
+  if (!(await isSubvolume(path))) return fileVersion(await lstat(path));
+  return (await isSubvolumeReadOnly(path)) ? 'read-only' : undefined;
+}
+
+const waitForVersion = (path: string, signal: AbortSignal): Promise<string | undefined> =>
+  waitUntil(() => copyVersion(path), { timeoutMs: versionTimeoutMs, intervalMs: 10, signal });
+
+async function isUnchanged(entry: string, { versions }: EntryRecord): Promise<boolean> {
+  const present = await Promise.all(versions.map((_, index) => copyVersion(join(entry, String(index)))));
+  return present.every((version, index) => version === versions[index]);
+}
 
 /** Renames the entry first, so that no task finds a part of it. */
 async function removeEntry(path: string): Promise<void> {
