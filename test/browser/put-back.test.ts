@@ -18,7 +18,8 @@ beforeAll(async () => {
   lab = await openContainerLab('putback1');
   await lab.create(vmid, { start: 1 });
   await inside(`mkdir -p /site/sub /site/gone; cd /site; echo good >page; echo deep >'sub/a b'; echo lost >gone/.file
-    ln -s page link; chown 33:34 page; chmod 640 page; echo end | dd of=sparse bs=1024 seek=3000; cp sparse /tmp/sparse`);
+    ln -s page link; chown 33:34 page; chmod 640 page; echo end | dd of=sparse bs=1024 seek=3000; cp sparse /tmp/sparse
+    mkdir -p '/odd/end\n'; echo kept >'/odd/end\n/a\nb'`);
   await lab.admin.run('POST', `${lab.node.path}/vzdump`, { vmid, storage: 'local', mode: 'stop' }, 120);
   const backups = await lab.admin.get<{ volid: string }[]>(`${lab.node.path}/storage/local/content`, {
     content: 'backup',
@@ -66,6 +67,16 @@ test('a folder is merged with the present one', async () => {
     ),
   ).toBe('mine\nchanged\n0');
 }, 120_000);
+
+test.each(['/odd/end\n/a\nb', '/odd/end\n'])(
+  'puts back the path %j, which has a newline',
+  async (path) => {
+    await inside(`echo changed >'/odd/end\n/a\nb'`);
+    await putBack(path);
+    expect(await inside(`cat '/odd/end\n/a\nb'`)).toBe('kept');
+  },
+  120_000,
+);
 
 test('refuses a path that is missing, that is now a link, or whose container is stopped', async () => {
   await expect(putBack('/site/../etc')).rejects.toThrow('not a path in a backup');

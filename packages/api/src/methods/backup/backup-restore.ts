@@ -60,7 +60,7 @@ export const backupRestoreFile = defineMethod({
   params: Type.Object({
     ...restoreParams,
     path: Type.String({
-      pattern: '/.+',
+      pattern: '/[\\s\\S]+',
       maxLength: 4096,
       confidential: true,
       description: 'Path in the container, such as /etc/motd.',

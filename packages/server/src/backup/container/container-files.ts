@@ -30,12 +30,15 @@ export const containerFiles: FileBrowser = {
   },
 };
 
-function withTree<T>({ backup, signal }: PathInBackup, work: (tree: BackupTree) => Promise<T>): Promise<T> {
+function withTree<T>(
+  { backup, signal, findsAllHoles }: PathInBackup,
+  work: (tree: BackupTree) => Promise<T>,
+): Promise<T> {
   return explainFailure(signal, async () =>
     work(
       typeof backup === 'string' || hasTarStream(backup)
         ? await openTarTree(backup, signal)
-        : new PxarTree(backup, signal),
+        : new PxarTree(backup, signal, findsAllHoles),
     ),
   );
 }

@@ -202,3 +202,15 @@ test('excludes the contents of a directory whose pattern ends with a slash', () 
     './\n./home/\n./home/tmp/\n./srv/\n./srv/cache/\n./srv/tmp\n',
   );
 });
+
+test('keeps a hole that is smaller than a chunk when it extracts a file with findsAllHoles', async () => {
+  const [root, tar, path] = [join(folder, 'tree'), join(folder, 'a.tar'), join(folder, 'extracted')];
+  fs.mkdirSync(root);
+  run('sh', ['-c', 'echo start >sparse; echo end | dd of=sparse bs=1024 seek=200 status=none'], root);
+  fs.writeFileSync(tar, run('tar', [...tarOptions, '.'], root));
+  const location = { backup: await storeAsPxar(tar), place: 'sparse', signal, findsAllHoles: true };
+  await using file = await open(path, 'w');
+  await containerFiles.extract(folder, location, { file: file.fd });
+  expect(fs.readFileSync(path).equals(fs.readFileSync(join(root, 'sparse')))).toBe(true);
+  expect(fs.statSync(path).blocks * 512).toBeLessThan(32 * 1024);
+});

@@ -291,6 +291,8 @@ export interface PathInBackup {
   /** Path inside the backup, or '' for the top level. It may contain any bytes; see util/file-name.ts. */
   readonly place: string;
   readonly signal: AbortSignal;
+  /** Also finds the holes of a container's files that are smaller than a chunk, which reads a large file twice. */
+  readonly findsAllHoles?: boolean;
 }
 
 export interface BackupEntry extends Omit<FoundFile, 'type'> {

@@ -51,6 +51,7 @@ export class PxarTree implements BackupTree {
   constructor(
     backup: BackupStreams,
     private readonly signal: AbortSignal,
+    private readonly findsAllHoles = false,
   ) {
     const chunks = boundedCache<string, Promise<Buffer>>(cachedChunks);
     this.backup = {
@@ -88,7 +89,7 @@ export class PxarTree implements BackupTree {
       // Lookup tables of other programs may be wrong, so only the archive itself can show that a path is missing.
       const item = await this.locate(path);
       const files = readPxar(archive, contents, item);
-      const tar = new ByteReader(filesAsTar(this.filesAt(path, files), false));
+      const tar = new ByteReader(filesAsTar(this.filesAt(path, files), this.findsAllHoles));
       await visitFiles(readTar(tar), this.signal, visit);
     }
   }

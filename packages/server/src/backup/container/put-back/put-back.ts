@@ -128,7 +128,7 @@ async function writeArchive(
     await write(tarPadding(written));
   };
   const archive = { add, finish: () => write(tarEnd) };
-  await containerFiles.extract('', location, { archive });
+  await containerFiles.extract('', { ...location, findsAllHoles: isGnu }, { archive });
   await archive.finish();
   stream.end();
 }

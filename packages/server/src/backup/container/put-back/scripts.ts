@@ -1,4 +1,7 @@
-/** The shell scripts that put restored files into place. They run inside the container, with GNU tools or BusyBox. */
+/**
+ * The shell scripts that put restored files into place. They run inside the container, with GNU tools or BusyBox. They
+ * use the `PWD` that `cd -P` sets, because a command substitution would drop a newline at the end of a name.
+ */
 
 /**
  * Arguments: the parent directory, the name in it, and the name of the work folder. Creates the work folder, and prints
@@ -8,11 +11,11 @@
 export const prepareScript = `set -e
 mkdir -p -- "$1"
 cd -P -- "$1"
-[ "$(pwd -P)" = "$1" ] || { echo "$1 is now a link to $(pwd -P)" >&2; exit 1; }
+[ "$PWD" = "$1" ] || { echo "$1 is now a link to $PWD" >&2; exit 1; }
 if [ -d "./$2" ] && [ ! -L "./$2" ]; then cd -P "./$2"; fi
 mkdir -m 700 "$3" "$3/new" "$3/old"
 case $(tar --version 2>&1) in *GNU*) echo gnu ;; *) echo other ;; esac
-printf %s "$(pwd -P)"`;
+printf %s "$PWD"`;
 
 /**
  * Arguments: the parent directory, the name in it, and the work folder. Moves each entry from `new` into place, and what
@@ -21,7 +24,7 @@ printf %s "$(pwd -P)"`;
 export const placeScript = `set -e
 new=$3/new old=$3/old
 cd -P -- "$1"
-[ "$(pwd -P)" = "$1" ]
+[ "$PWD" = "$1" ]
 put() {
   if [ -d "$new/$1" ] && [ ! -L "$new/$1" ] && [ -d "$1" ] && [ ! -L "$1" ]; then
     mkdir "$old/$1"
