@@ -286,7 +286,7 @@ export const volumeList = defineMethod({
       ),
       damaged: Optional(
         Bit(
-          "The backup needs a chunk that a verification found damaged. Only a guest's latest backups are checked (extension).",
+          "The backup is incomplete, or needs a chunk that a verification found damaged. Only a guest's latest backups are checked (extension).",
         ),
       ),
       verification: Optional(

@@ -18,7 +18,7 @@ import { TimeSlices } from '../../util/time-slices.ts';
 import { type BackupState, backupState, storedTimes } from '../core/guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
-import { latestWithLostChunks } from './lost-chunks.ts';
+import { latestDamaged } from './lost-chunks.ts';
 
 export interface CheckedBackupState extends BackupState {
   /** Why there is no `backup` although the guest has had one or may have one. */
@@ -77,6 +77,8 @@ const urgentTimeoutMs = 300;
 const listTimeoutMs = 5000;
 /** Counts from the start of a listing, so that a storage that hangs causes this delay only once. */
 const backgroundTimeoutMs = 60_000;
+/** The time for checking new backups. It is below `listTimeoutMs`, because a request may join the listing. */
+const backgroundChecksMs = 2000;
 /** A listing that outlasts `listTimeoutMs` serves the later requests for this many times as long, or none would get it. */
 const reuseFactor = 30;
 
@@ -192,7 +194,7 @@ export class BackupInventory {
     { isBackground = false, isUrgent = false, notBeforeMs = 0 }: ListingOptions,
   ) {
     const key = JSON.stringify(scope);
-    const run = this.listing(scope, recorded, notBeforeMs);
+    const run = this.listing(scope, recorded, notBeforeMs, isBackground ? backgroundChecksMs : undefined);
     const previous = this.previous.get(key);
     const fallback = isUrgent && previous && previous.startMs >= notBeforeMs ? previous : undefined;
     if (isBackground)
@@ -207,13 +209,18 @@ export class BackupInventory {
   }
 
   /** Joins the listing that is running, so that a storage that hangs does not collect requests. */
-  private listing(scope: ListingScope, recorded: ListingRun['recorded'], notBeforeMs: number): ListingRun {
+  private listing(
+    scope: ListingScope,
+    recorded: ListingRun['recorded'],
+    notBeforeMs: number,
+    budgetMs: number | undefined,
+  ): ListingRun {
     const key = JSON.stringify(scope);
     const last = this.listings.get(key);
     if (last?.expires === Number.POSITIVE_INFINITY) return last;
     if (last && last.expires > performance.now() && last.startMs >= notBeforeMs) return last;
     const startMs = performance.now();
-    const listing = this.list(scope).then(
+    const listing = this.list(scope, budgetMs).then(
       (backups) => Map.groupBy(backups, ({ vmid }) => vmid),
       () => undefined,
     );
@@ -227,13 +234,18 @@ export class BackupInventory {
     return run;
   }
 
-  private async list({ node, storage, vmid }: ListingScope): Promise<ListedBackup[]> {
+  private async list(
+    { node, storage, vmid }: ListingScope,
+    budgetMs: number | undefined,
+  ): Promise<ListedBackup[]> {
     const filter = { content: 'backup', ...(vmid === undefined ? {} : { vmid }) } as const;
     const { services } = this;
     if (node === services.settings.node) {
       const volumes = await services.storage.list(storage, filter);
       const isCandidate = (volume: Volume) => isUsable(volume, volume.verified);
-      const damaged = await latestWithLostChunks(services.storage, storage, volumes.filter(isCandidate));
+      const damaged = await latestDamaged(services.storage, storage, volumes.filter(isCandidate), {
+        budgetMs,
+      });
       return volumes.map((volume) => ({
         ...volume,
         isUsable: isCandidate(volume) && !damaged.has(volume.volid),

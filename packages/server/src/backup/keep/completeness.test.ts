@@ -4,11 +4,11 @@
  * @module-tag safety
  */
 import { randomBytes } from 'node:crypto';
-import { mkdir, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
@@ -18,6 +18,10 @@ import { backupLogOf } from '../../storage/core/backup-log.ts';
 import { ChunkStore } from '../../storage/datastore/chunk-store.ts';
 import { addChunk } from '../../storage/datastore/datastore.ts';
 import { DynamicIndex, sha256 } from '../../storage/datastore/index-file.ts';
+import { backupsCheck } from '../check/health/backups.ts';
+import { updateBackupState } from '../core/guest-state.ts';
+import { BackupInventory } from './backup-inventory.ts';
+import { latestIncomplete } from './completeness.ts';
 import { markedBackups, pruneBackups } from './prune.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
@@ -151,4 +155,90 @@ test('does not treat an incomplete backup as the last usable one when space is r
   const read = await readBackups(bed.services, 'local', volumes, new AbortController().signal);
   const backups = await attributeConfirmed(bed.services, volumes, read, 'chunks');
   expect(backups.map(({ isLast }) => isLast)).toEqual([false, true, false]);
+});
+
+test('previews no removal once an index file of the newest backup has been truncated in place', async () => {
+  for (const day of [1, 2]) await writeDeduplicated(day);
+  const newest = await writeDeduplicated(3);
+  expect(await previews()).toEqual([2, 2]);
+  await truncate(join(newest, 'root.pxar.didx'), 100);
+  const volumes = await listed();
+  const read = await readBackups(bed.services, 'local', volumes, new AbortController().signal);
+  const backups = await attributeConfirmed(bed.services, volumes, read, 'changed-files');
+  expect(backups.map(({ isLast }) => isLast)).toEqual([false, true, false]);
+  expect(await previews()).toEqual([0, 0]);
+});
+
+test('applies the rules to the other archives if the config of the newest cannot be read', async () => {
+  for (const day of [1, 2]) await writeArchive(day, 'tar.zst');
+  await truncate(await writeArchive(3, 'tar.zst'), 100);
+  expect(await prune()).toEqual(keptWith('is exempt from retention'));
+  expect((await listed()).map(({ volid }) => volid).join()).not.toContain('2026_01_01');
+});
+
+/** Records the newest backup as the result of a job, and returns a function that reports whether it counts as damaged. */
+async function watchNewest() {
+  const { store } = bed.services;
+  const text = 'vzdump: job\n\tschedule daily\n\tall 1\n\tstorage local\n';
+  const { volid = '', ctime: time = 0 } = (await listed()).at(-1) ?? {};
+  vi.useFakeTimers({ toFake: ['Date'], now: (time + 60) * 1000 });
+  onTestFinished(() => void vi.useRealTimers());
+  await store.commit([], [{ path: 'jobs.cfg', text }]);
+  const destinations = { local: { storedAt: time } };
+  await updateBackupState(store, 100, { backup: { time, volume: volid }, destinations });
+  const inventory = new BackupInventory(bed.services);
+  const guests = () => [{ vmid: 100, node: 'pve1', template: false, rtime: 0 }];
+  return async () => {
+    const state = (await inventory.statesOf([100], new AbortController().signal)).get(100);
+    const findings = await backupsCheck(store, guests, inventory).run();
+    // Other nodes learn of the damage from the content of the storage.
+    const content = await bed.call('GET', '/nodes/pve1/storage/local/content');
+    return [
+      state?.listed?.local?.damaged === volid && state.backup?.volume !== volid,
+      findings.some((finding) => String(finding.text).includes('damaged')),
+      JSON.stringify(content).includes('"damaged":1'),
+    ];
+  };
+}
+
+const [intact, damaged] = [Array(3).fill(false), Array(3).fill(true)];
+
+test.each([
+  ['index file', async (day: number) => join(await writeDeduplicated(day), 'root.pxar.didx')],
+  ['archive', (day: number) => writeArchive(day, 'tar.zst')],
+])('reports the newest backup as damaged while its %s is truncated', async (_title, write) => {
+  await write(1);
+  const path = await write(2);
+  const [reports, content] = [await watchNewest(), await readFile(path)];
+  expect(await reports()).toEqual(intact);
+  await truncate(path, 100);
+  await settle();
+  expect(await reports()).toEqual(damaged);
+  await writeFile(path, content);
+  expect(await reports()).toEqual(intact);
+});
+
+test('reports a chunk that a prune found missing, until the chunk is back', async () => {
+  for (const day of [1, 2]) await writeDeduplicated(day);
+  const [reports, content] = [await watchNewest(), await readFile(chunkOf(2))];
+  await rm(chunkOf(2));
+  await prune();
+  expect(await previews()).toEqual([0, 0]);
+  expect(await reports()).toEqual(damaged);
+  await writeFile(chunkOf(2), content);
+  expect(await reports()).toEqual(intact);
+});
+
+test('finds the one truncated backup among those of many guests', async () => {
+  const first = await writeDeduplicated(1);
+  for (let vmid = 101; vmid < 130; vmid++)
+    await cp(first, first.replace('/ct/100/', `/ct/${vmid}/`), { recursive: true });
+  await settle();
+  const incomplete = async () => [
+    ...(await latestIncomplete(bed.services.storage, 'local', await listed(), { budgetMs: Infinity })),
+  ];
+  expect(await incomplete()).toEqual([]);
+  await truncate(join(first, 'root.pxar.didx'), 100);
+  await settle();
+  expect(await incomplete()).toEqual([expect.stringContaining('ct/100/')]);
 });

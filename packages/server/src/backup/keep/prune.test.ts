@@ -31,7 +31,7 @@ function storageWith(configs: readonly (string | Error)[], facts: Record<number,
   const open = async (name: string) => {
     const config = configs[names.indexOf(name)] ?? '';
     if (config instanceof Error) throw config;
-    return { name, blob: async () => Buffer.from(config), close() {} };
+    return { name, files: [], blob: async () => Buffer.from(config), close() {} };
   };
   return partial<StorageManager>({
     list: async () =>

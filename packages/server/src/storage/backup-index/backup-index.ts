@@ -8,7 +8,7 @@ import { dataPaths } from '../../host/paths.ts';
 import { openSqlite, type SqliteDatabase, sqliteCode } from '../../host/sqlite.ts';
 
 /** See README.md. `config on` is what another node has read. */
-export type EntryKind = 'state' | 'complete' | 'size' | 'config' | 'guest name' | `config on ${string}`;
+export type EntryKind = 'state' | 'check' | 'size' | 'config' | 'guest name' | `config on ${string}`;
 
 /** Returns what is recorded for this version of a backup. */
 export type IndexLookup<Value> = (name: string, version: string | undefined) => Value | undefined;

@@ -215,6 +215,12 @@ export function* digestsIn(file: Buffer): Generator<Buffer> {
   else for (const { digest } of FixedIndex.decode(file).runs()) yield digest;
 }
 
+/** Throws if an index file is truncated, or does not match the checksum in its header. */
+export function assertIntactIndex(file: Buffer): void {
+  if (file.subarray(0, 8).equals(dynamicMagic)) DynamicIndex.decode(file);
+  else FixedIndex.decode(file);
+}
+
 /** Calls `visit` with the position of each digest in an index file. Unlike `digestsIn`, it creates no objects. */
 export function forEachDigestAt(file: Buffer, visit: (position: number) => void): void {
   const isDynamic = file.subarray(0, 8).equals(dynamicMagic);

@@ -21,7 +21,7 @@ import {
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { backupsInUse, bootTestFinder } from '../../../backup/core/guest-state.ts';
-import { latestWithLostChunks } from '../../../backup/keep/lost-chunks.ts';
+import { latestDamaged } from '../../../backup/keep/lost-chunks.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
@@ -113,10 +113,11 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     const hasDisks = volumes.some((volume) => volume.content === 'images' || volume.content === 'rootdir');
     const isOrphan = hasDisks ? createOrphanFilter(services, storage) : () => false;
     const visible = seesAll ? volumes : await filterOwnBackups(services, call, volumes.filter(isVisible));
-    const damaged = await latestWithLostChunks(
+    const damaged = await latestDamaged(
       manager,
       storage,
       visible.filter(({ verified }) => verified !== 'failed'),
+      { onlyKnown: vmid === undefined },
     );
     const bootTestOf = bootTestFinder(withPreloadedGuests(services.store));
     return visible.map((volume) => {

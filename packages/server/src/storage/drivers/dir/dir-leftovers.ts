@@ -6,6 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
+import { findMatching } from '../../../host/found-files.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { Leftover } from '../../core/driver.ts';
 import { hasMounts, holdsReplacedVolume, stagingPrefix } from '../../sources/uploads/staging.ts';
@@ -13,7 +14,6 @@ import { deleteSubvolume, isSubvolume, removeWithSubvolumes } from '../../tools/
 import { parseCopyName } from './copy-snapshots.ts';
 import { notFound } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
-import { findMatching } from './found-files.ts';
 
 type Found = Pick<Leftover, 'name' | 'kind' | 'vmid' | 'image'> & { readonly path: string };
 

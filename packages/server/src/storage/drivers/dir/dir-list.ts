@@ -16,6 +16,7 @@ import {
   tryParseFileName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../../host/files.ts';
+import { type FileStats, type FoundFile, findFiles } from '../../../host/found-files.ts';
 import type { BackupIndex } from '../../backup-index/backup-index.ts';
 import { fileVersion } from '../../backup-index/file-version.ts';
 import type { ContentType, VolumeInfo } from '../../core/driver.ts';
@@ -25,7 +26,6 @@ import { diskSizeIn } from '../../images/luks.ts';
 import { imageDetails } from '../../images/qemu-img.ts';
 import { ignoreNonVolume, statInside } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
-import { type FileStats, type FoundFile, findFiles } from './found-files.ts';
 
 interface CachedHeader {
   readonly ino: number;

@@ -3,8 +3,8 @@ import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { findFiles } from '../../../host/found-files.ts';
 import { createDirDriver } from './dir.ts';
-import { findFiles } from './found-files.ts';
 
 async function emptyFolder(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'ryokan-offline-'));

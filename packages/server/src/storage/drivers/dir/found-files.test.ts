@@ -2,8 +2,8 @@ import { lstat, mkdir, mkdtemp, rm, symlink, utimes, writeFile } from 'node:fs/p
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { findFiles } from '../../../host/found-files.ts';
 import { createDirDriver } from './dir.ts';
-import { findFiles } from './found-files.ts';
 
 let folder: string;
 beforeEach(async () => {

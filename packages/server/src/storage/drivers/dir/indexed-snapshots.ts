@@ -1,5 +1,6 @@
 /** Lists all deduplicated backups of a directory, and reads only the manifests that the index of backups lacks. */
 import { readdir } from 'node:fs/promises';
+import { type FoundFile, findMatching, statFiles } from '../../../host/found-files.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { BackupIndex } from '../../backup-index/backup-index.ts';
 import { fileVersion } from '../../backup-index/file-version.ts';
@@ -12,7 +13,6 @@ import {
   snapshotInfo,
   unreadableSnapshot,
 } from '../../datastore/snapshots.ts';
-import { type FoundFile, findMatching, statFiles } from './found-files.ts';
 
 const maxConcurrentReads = 8;
 

@@ -6,8 +6,8 @@
 import type { Stats } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { StringDecoder } from 'node:string_decoder';
-import { errorCode } from '../../../host/files.ts';
-import { run } from '../../../host/process/exec.ts';
+import { errorCode } from './files.ts';
+import { run } from './process/exec.ts';
 
 /** File stats needed for a volume listing. */
 export type FileStats = Pick<Stats, 'ino' | 'size' | 'blocks' | 'ctimeMs' | 'mtimeMs'>;
