@@ -23,11 +23,15 @@ export interface BulkOperation {
 
 export const isPending = ({ state }: Result): boolean => state === 'waiting' || state === 'running';
 
+/** Each notification renders all rows, so one for each result would block the page for a thousand guests. */
+const notifyDelayMs = 100;
+
 export class BulkRun implements BulkProgress {
   readonly operation: BulkOperation;
   readonly finished: Promise<void>;
   rows: readonly ResultRow[];
   private readonly listeners = new Set<() => void>();
+  private notification: ReturnType<typeof setTimeout> | undefined;
 
   constructor(guests: readonly Guest[], operation: BulkOperation) {
     this.operation = operation;
@@ -61,6 +65,12 @@ export class BulkRun implements BulkProgress {
 
   private update(guest: Guest, result: Result): void {
     this.rows = this.rows.map((row) => (row.guest === guest ? { ...row, ...result } : row));
+    this.notification ??= setTimeout(() => this.notify(), notifyDelayMs);
+  }
+
+  private notify(): void {
+    clearTimeout(this.notification);
+    this.notification = undefined;
     for (const listener of this.listeners) listener();
   }
 
@@ -91,6 +101,7 @@ export class BulkRun implements BulkProgress {
     await Promise.all(Array.from({ length: operation.concurrency }, work));
     removeEventListener('beforeunload', askBeforeLeaving);
     await Promise.all(tasks);
+    this.notify();
     if (this.listeners.size === 0) this.announce();
   }
 
