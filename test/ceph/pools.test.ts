@@ -358,8 +358,9 @@ describe('CephFS', { timeout: 180_000 }, () => {
 describe('destroying a pool', { timeout: 180_000 }, () => {
   const destroy = (params = {}) => admin.run('DELETE', `${ceph}/pool/vms`, params);
 
-  test('is refused for an image, also with force from a user other than root', async () => {
+  test('is refused for an image, also with force', async () => {
     await expect(destroy({ force: 1 })).rejects.toThrow(/contains data/);
+    await expect(lab.api.call('DELETE', `${ceph}/pool/vms`, { force: 1 })).rejects.toThrow(/contains data/);
     await expect(destroy({ override: 1 })).rejects.toThrow(/403/);
   });
 
@@ -392,12 +393,15 @@ ceph osd pool mksnap snapped before`;
     await expect(destroy()).rejects.toThrow(/object 'app\/record'/);
   });
 
-  test('succeeds with force from root, and leaves the storage of an external cluster', async () => {
+  test('succeeds with an override, and leaves the storage of an external cluster', async () => {
     await lab.api.call('POST', '/storage', { type: 'rbd', storage: 'second', pool: 'vms' });
     expect(await lab.api.get('/storage/second')).toMatchObject({ username: 'ryokan-rbd-vms' });
     const external = { type: 'rbd', storage: 'external', pool: 'vms', monhost: '127.0.0.1', disable: 1 };
     await lab.api.call('POST', '/storage', external);
-    const upid = await lab.api.call<string>('DELETE', `${ceph}/pool/vms`, { force: 1, remove_storages: 1 });
+    const upid = await lab.api.call<string>('DELETE', `${ceph}/pool/vms`, {
+      override: 1,
+      remove_storages: 1,
+    });
     expect((await lab.api.waitForTask(upid)).exitstatus).toBe('WARNINGS: 1');
     expect(await poolNames()).not.toContain('vms');
     expect((await storageNames()).sort()).toEqual(['external', 'lab-shared', 'local']);

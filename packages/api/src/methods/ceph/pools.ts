@@ -194,7 +194,7 @@ export const cephPoolDestroy = defineMethod({
     force: Optional(
       Type.Boolean({
         default: false,
-        description: 'For root@pam, the same as `override`. Ignored for other users.',
+        description: 'Ignored, because clients send it as a matter of routine. See `override`.',
       }),
     ),
     remove_storages: Optional(

@@ -9,13 +9,12 @@ import {
   cephPoolUpdate,
   cephRules,
 } from '@ryokan/api/methods/ceph/pools.ts';
-import { rootUser } from '../../../access/user-config.ts';
 import { requireCeph } from '../../../ceph/config/local-files.ts';
 import { checkNewFilesystem, createFilesystem } from '../../../ceph/filesystems/create.ts';
 import { checkFilesystemRemoval, destroyFilesystem } from '../../../ceph/filesystems/destroy.ts';
 import { listFilesystems } from '../../../ceph/filesystems/read.ts';
 import { addsStorage, checkNewPool, createPool } from '../../../ceph/pools/create.ts';
-import { checkPoolRemoval, destroyPool, type PoolRemoval, storagesOf } from '../../../ceph/pools/destroy.ts';
+import { checkPoolRemoval, destroyPool, storagesOf } from '../../../ceph/pools/destroy.ts';
 import { listPools, listRules, readPoolStatus } from '../../../ceph/pools/read.ts';
 import { checkPoolUpdate, updatePool } from '../../../ceph/pools/settings.ts';
 import { authorizeOverride } from '../../../ceph/safety/ask.ts';
@@ -45,10 +44,6 @@ function authorizeOptions(call: Call, override: boolean | undefined, changesStor
   if (changesStorages) call.authorize('/storage', ['Datastore.Allocate']);
 }
 
-/** Clients of Proxmox VE send `force` even for an empty pool, so it is ignored for other users instead of refused. */
-const withForce = ({ force, ...removal }: PoolRemoval & { force?: boolean }, user: string): PoolRemoval =>
-  force && user === rootUser ? { ...removal, override: true } : removal;
-
 function poolTaskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(cephPoolCreate, {
     async check(params, call) {
@@ -69,14 +64,14 @@ function poolTaskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(cephPoolDestroy, {
     async check(params, call) {
       authorizeOptions(call, params.override, params.remove_storages);
-      await checkPoolRemoval(services, withForce(params, call.user));
+      await checkPoolRemoval(services, params);
     },
     plan({ name }) {
       reportConsequences([{ action: 'delete', kind: 'pool', id: name, name: poolName(name) }]);
       for (const { storage } of storagesOf(services, name))
         reportConsequences(storageDependents(services.store, storage));
     },
-    run: (params, task) => destroyPool(services, task, withForce(params, task.user)),
+    run: (params, task) => destroyPool(services, task, params),
   });
 }
 
