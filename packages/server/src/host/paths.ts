@@ -15,6 +15,7 @@
  *     upgrade-steps.json      the data upgrades that have run; see upgrade/README.md
  *     guest-known-hosts       SSH host keys of guests, which `ryokan ssh` has recorded
  *     known-images.json       the images behind the digests of registries, which spares checks a pull
+ *     ceph-osd-keys.json      keys of encrypted OSDs, for the node's config backup; mode 0600
  *     ha-freeze.json          the last freeze of the HA guests
  *     initial-admin-password  mode 0600
  *     reserve                 32 MiB that are released for the databases when the disk is full

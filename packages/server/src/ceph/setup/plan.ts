@@ -252,7 +252,7 @@ function keyWarnings(nodes: readonly PlannedNode[]): Problem[] {
   if (nodes.filter(({ isMonitor }) => isMonitor).length !== 1) return [];
   return [
     warning(
-      msg`[ceph.setupSingleKeyCopy] The only monitor stores the encryption keys on its system disk. If that disk fails, all data is lost. After the setup, save the output of 'ceph config-key dump dm-crypt' on another machine`,
+      msg`[ceph.setupSingleKeyCopy] The only monitor stores the encryption keys on its system disk. If that disk fails, they survive only in the node's backup. After the setup, run a backup to another disk, and store the node recovery key elsewhere`,
     ),
   ];
 }

@@ -8,6 +8,10 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import * as localFiles from '../../../ceph/config/local-files.ts';
+import * as units from '../../../ceph/daemons/units.ts';
+import { savedOsdKeys } from '../../../ceph/osd/saved-keys.ts';
+import { fakePrograms } from '../../../ceph/testing/fake-programs.fixture.ts';
 import { markNodeRestored } from '../../../config-store/backup-files.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
@@ -115,4 +119,34 @@ test('brings back the generated SSH key, and replaces no file', async () => {
   const [renamed = ''] = await restore();
   expect(await readFile(renamed, 'utf8')).toBe('content of ryokan');
   expect(await readFile(join(ssh, 'ryokan'), 'utf8')).toBe('a newer key');
+});
+
+test('restores the keys of encrypted OSDs, also after the monitor has lost them', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'ryokan-node-copy-'));
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await rm(root, { recursive: true });
+  });
+  vi.spyOn(localFiles, 'ownsCephFolders').mockReturnValue(true);
+  const daemons = vi.spyOn(units, 'localDaemons');
+  const store = new MemoryStore();
+  const storage = { driver: async () => drivers.folder(root) };
+  const services = testServices({ store, paths: { root, configDb: join(root, 'config.db') }, storage });
+  const warn = vi.fn();
+  const backUp = (type: 'mon' | 'osd', keys: object) => {
+    daemons.mockReturnValue([{ type, id: '0' }]);
+    fakePrograms({ ceph: { 'config-key dump dm-crypt/': keys } });
+    return storeNodeCopy(services, 'backup', testTask({ warn }));
+  };
+  const [first, second] = [{ 'dm-crypt/osd/a/luks': 'one' }, { 'dm-crypt/osd/b/luks': 'two' }];
+
+  await backUp('osd', first);
+  expect(await readdir(root)).not.toContain(savedOsdKeys);
+  for (const keys of [first, second, new Error('no quorum')]) await backUp('mon', keys);
+  expect(warn.mock.calls.map(String)).toEqual([expect.stringContaining('no quorum')]);
+
+  const next = join(root, 'next');
+  await restoreNodeCopy(join(root, 'ryokan-node-pve1.sealed'), await claimRecoveryKey(store, 'test'), next);
+  expect(JSON.parse(await readFile(join(next, savedOsdKeys), 'utf8'))).toEqual({ ...first, ...second });
+  expect((await stat(join(next, savedOsdKeys))).mode & 0o777).toBe(0o600);
 });

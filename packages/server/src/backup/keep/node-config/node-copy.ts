@@ -7,6 +7,7 @@ import { access, copyFile, mkdir, readFile, rename, rm, writeFile } from 'node:f
 import { dirname, join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { savedOsdKeys, saveOsdKeys } from '../../../ceph/osd/saved-keys.ts';
 import { nodeRestoredAt } from '../../../config-store/backup-files.ts';
 import { syncFolder, writeFileAtomic } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
@@ -34,7 +35,7 @@ export function copyName(node: string, restoredAtMs?: number): string {
 }
 
 /** Files and directories in the data directory that are backed up in addition to `config.db`. */
-const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
+const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm', savedOsdKeys];
 /** Host files that are included for reference only and are not meant to be restored. */
 const machineFiles = ['/etc/network/interfaces', '/etc/network/interfaces.d/sdn', '/etc/hosts', '/etc/fstab'];
 
@@ -126,6 +127,12 @@ async function writeCopy(
         msg`[backup.loginKeyNotCopied] the SSH key for launched guests could not be backed up: ${textOf(error)}`,
       ),
     );
+    await saveOsdKeys(paths, task.signal).catch((error: unknown) => {
+      task.signal.throwIfAborted();
+      task.warn(
+        msg`[backup.osdKeysNotRead] the keys of new encrypted OSDs could not be read from Ceph: ${textOf(error)}`,
+      );
+    });
     const mountPoints = (await readMounts()).map(({ point }) => `${point}\n`);
     await writeFile(join(scratch, 'node', savedMountPoints), mountPoints.join(''));
     const present: string[] = [];

@@ -49,6 +49,7 @@ export const backup = {
   'backup.namespaceWithoutChunks':
     '「{0}」は名前空間ですが、上位にデータストアの「.chunks」ディレクトリがありません。データストア全体をマウントするかコピーしてください。',
   'backup.loginKeyNotCopied': 'ゲストへのログインに使う SSH 鍵をバックアップできませんでした: {0}',
+  'backup.osdKeysNotRead': '新しい暗号化 OSD の鍵を Ceph のモニタから取得できませんでした: {0}',
   'backup.needsRecoveryKey':
     'VM {0} には暗号化されたディスクがあります。このノードを失うと、ストレージ「{1}」のバックアップの復号にはノードのリカバリキーが必要ですが、キーはまだノード上にしかありません。root として「vzdump recovery-key」を実行し、キーを別の場所に保管してください。',
   'backup.noEncryptedVolumes':
