@@ -22,7 +22,10 @@ import {
   node,
   useTestbed,
 } from '../../../packages/server/src/api/handlers/storage/testing/local-storage-testbed.ts';
+import { ownershipOf } from '../../../packages/server/src/backup/core/ownership.ts';
+import { catalog } from '../../../packages/server/src/config-store/catalog/catalog.ts';
 import { readGuest, registerGuest, usedVmids } from '../../../packages/server/src/guests/core/guest-store.ts';
+import { identityOf } from '../../../packages/server/src/guests/core/identity.ts';
 import { unusedVmid } from '../../../packages/server/src/guests/core/next-vmid.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { ensureSystemUsers } from '../../../packages/server/src/host/process/users.ts';
@@ -108,6 +111,16 @@ describe('reading config.db', () => {
 });
 
 describe('adoption in place', () => {
+  test('exempts the backups of the old host from retention', async () => {
+    await oldHost();
+    await bed.services.store.commit([], [{ path: catalog.backupState.path(100), text: '{}' }]);
+    await adopt();
+    const adopted = identityOf(configOf(100).properties);
+    const ownership = await ownershipOf(bed.services, 100);
+    expect(ownership.isOwn({ uid: undefined, fingerprint: adopted.fingerprint }, 1000)).toBe(false);
+    expect(ownership.isOwn(adopted, Date.now() / 1000)).toBe(true);
+  });
+
   test('keeps snapshots and firewall rules, and omits host access, locks and pending deletions', async () => {
     await oldHost({
       [vmPath]: `#日本語\n${vm}args: -S\nlock: destroyed\nonboot: 1\nscsi1: /dev/none\nide2: local:iso/a.iso,media=cdrom\nparent: one\n\n[PENDING]\ndelete: !scsi0\n\n[one]\n${vm}snaptime: 5\nargs: -S\nvmstate: local:100/vm-100-state-one.raw\n`,

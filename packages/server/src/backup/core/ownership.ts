@@ -119,6 +119,15 @@ export async function recordRestore(
   await updateBackupState(store, vmid, { lineage: { rtime, own, origins: [instanceOf(saved)] } });
 }
 
+/**
+ * Returns the write that gives a guest from another host its first backup state. Its backups without a uid are those
+ * of that host, which may have kept them longer than any job here.
+ */
+export function importedBackupState(vmid: number, imported: GuestIdentity) {
+  const lineage = { rtime: instanceOf(imported), own: [], origins: [withoutUid] };
+  return { path: catalog.backupState.path(vmid), text: catalog.backupState.format({ lineage }) };
+}
+
 /** Returns the present instance and all that it descends from. */
 export function ancestryOf(store: ConfigStore, vmid: number): number[] {
   const { own = [withoutUid], origins = [] } = lineageOf(store, vmid) ?? {};

@@ -240,7 +240,9 @@ export async function registerGuest(
   if (reason) throw new RyokanError('exists', reason, { context: { vmid } });
   if (!guestOwner(store, vmid)) await endGuestMutes(store, vmid, author);
   // An earlier guest leaves its backup state behind if it has left the cluster with its node.
-  const staleState = store.get(backupStatePath(vmid)) ? [{ path: backupStatePath(vmid), text: null }] : [];
+  const setsState = relatedWrites.some((write) => write.path === backupStatePath(vmid));
+  const staleState =
+    !setsState && store.get(backupStatePath(vmid)) ? [{ path: backupStatePath(vmid), text: null }] : [];
   const usage = store.get(catalog.poolQuotas.path())
     ? [{ path: catalog.guestUsage.path(vmid), text: pool ? catalog.guestUsage.format({ pool }) : null }]
     : [];

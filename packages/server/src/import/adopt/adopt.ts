@@ -9,6 +9,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { joinSentences, joinTexts, msg, textIn } from '@ryokan/api/text.ts';
+import { importedBackupState } from '../../backup/core/ownership.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigProperties, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -185,7 +186,10 @@ async function adoptGuest(
     old.type === 'qemu' ? markImportedConfig(text) : text,
     task.user,
     {
-      relatedWrites: rules === undefined ? [] : [{ path: catalog.guestFirewall.path(vmid), text: rules }],
+      relatedWrites: [
+        importedBackupState(vmid, identityOf(properties)),
+        ...(rules === undefined ? [] : [{ path: catalog.guestFirewall.path(vmid), text: rules }]),
+      ],
     },
   );
   await endProtection(services, vmid, [...volids.values()]);

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { ownershipOf } from '../../backup/core/ownership.ts';
 import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
+import { identityOf } from '../../guests/core/identity.ts';
 import { forgetEntry, pauseEntry, resumeEntry } from './requests.ts';
 import { root } from './testing/assistant.fixture.ts';
 import {
@@ -27,6 +29,15 @@ async function interruptedCopy(): Promise<string> {
 }
 
 describe('a cutover', () => {
+  test('exempts the backups of the source from retention', async () => {
+    const id = await world.enqueue({ precopy: false });
+    await world.run(id);
+    const imported = identityOf(world.config() ?? {});
+    const ownership = await ownershipOf(world.services, world.entry(id).vmid);
+    expect(ownership.isOwn({ uid: undefined, fingerprint: imported.fingerprint }, 1000)).toBe(false);
+    expect(ownership.isOwn(imported, Date.now() / 1000)).toBe(true);
+  });
+
   test('resumes at its checkpoint after a broken connection', async () => {
     const id = await interruptedCopy();
     await world.run(id);

@@ -3,6 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../access/pools.ts';
+import { importedBackupState } from '../../backup/core/ownership.ts';
 import { normalizeBoolean } from '../../config-store/documents/file-text.ts';
 import { convertNewTemplateDisks } from '../../guests/core/copy/template.ts';
 import { tryReadGuest } from '../../guests/core/guest-store.ts';
@@ -233,9 +234,8 @@ async function createGuest(job: Job, verified: Pass['verified']): Promise<void> 
   await assertSourceOff(job);
   await job.enter('create', { identity: identityOf(config) });
   requireClaim(job);
-  await store.commit([], [{ path: guestFirewall(vmid), text: guest.firewall ?? null }], {
-    author: task.user,
-  });
+  const firewall = { path: guestFirewall(vmid), text: guest.firewall ?? null };
+  await store.commit([], [firewall, importedBackupState(vmid, identityOf(config))], { author: task.user });
   await writeClaim(job, config);
   task.keep();
 }

@@ -75,7 +75,7 @@ function convertJob(job: Section, { vmids, storageOf }: SettingsContext): Planne
     else given[key] = key === 'exclude-path' ? sectionValues(job, key) : text;
   }
   const notes: AnyText[] = [
-    msg`[adopt.jobDisabled] Disabled. Check its guests and retention before you enable it, because it also prunes earlier backups.`,
+    msg`[adopt.jobDisabled] Disabled. Check its guests and retention before you enable it.`,
   ];
   if (omitted.length > 0) notes.push(msg`[adopt.jobOmissions] Left out: ${omitted.join(', ')}.`);
   const { id: _id, ...params } = requireValid(backupJobCreate.params, { ...given, id: job.id, enabled: '0' });

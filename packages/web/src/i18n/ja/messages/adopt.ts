@@ -22,8 +22,7 @@ export const adopt = {
   'adopt.invalidDatabase': '破損しているか、形式が異なります。',
   'adopt.invalidLine': '設定の {0} 行目: {1}',
   'adopt.invalidValue': '値「{0}」はこの環境では無効です。',
-  'adopt.jobDisabled':
-    '無効な状態で追加します。以前のバックアップも削除の対象になるため、有効にする前に対象のゲストと保持ポリシーを確認してください。',
+  'adopt.jobDisabled': '無効な状態で追加します。有効にする前に対象のゲストと保持ポリシーを確認してください。',
   'adopt.jobOmissions': '除外した項目: {0}',
   'adopt.locked':
     'ゲストはロックされていました ({0})。処理が完了していない可能性があるため、ディスクを確認してください。',
