@@ -1,14 +1,17 @@
 /** Tests pulls from Debian's docker-registry: logins, a private CA, and the forms in which images are delivered. */
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { createCall } from '../../../packages/server/src/api/call.ts';
+import { authorizeTemplate } from '../../../packages/server/src/api/handlers/lxc/lxc-tasks.ts';
 import { Testbed } from '../../../packages/server/src/api/handlers/storage/testing/storage-testbed.ts';
 import { changeOptions } from '../../../packages/server/src/config-store/documents/options-document.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { withImage } from '../../../packages/server/src/storage/sources/oci/image.ts';
 import { type DockerRegistry, startDockerRegistry } from '../../support/containers/docker-registry.ts';
+import { startRegistry } from '../../support/containers/oci-registry.ts';
 import { Layout, tarFile } from '../../support/images/image-archives.ts';
 
 const login = { username: 'builder', password: 'correct: horse' };
@@ -64,7 +67,10 @@ afterAll(async () => {
 });
 beforeEach(async () => {
   bed = await Testbed.make({
-    [user]: { '/storage/local': ['Datastore.AllocateTemplate'], '/nodes/pve1': ['Sys.AccessNetwork'] },
+    [user]: {
+      '/storage/local': ['Datastore.AllocateTemplate', 'Datastore.Audit'],
+      '/nodes/pve1': ['Sys.AccessNetwork'],
+    },
   });
 });
 afterEach(() => bed.cleanup());
@@ -124,4 +130,38 @@ it('lends a login to other users only if it is shared, and never shows the passw
   expect(await readdir(join(bed.root, 'run'))).toEqual([]);
   await bed.call('DELETE', `/cluster/registries/${registry.host}`, {});
   expect((await tags()).reason).toMatch(/store a login/);
+});
+
+const useTemplate = (file: string, as: string) =>
+  authorizeTemplate(
+    bed.services,
+    createCall(bed.services, { user: as, remote: 'local', source: new AbortController() }),
+    `local:vztmpl/${file}`,
+  );
+
+it('lets other users create a container from a private image only while its login is shared', async () => {
+  await set(login);
+  expect((await pull('app:docker')).status).toBe('OK');
+  await useTemplate('app_docker.tar', 'root@pam');
+  await expect(useTemplate('app_docker.tar', user)).rejects.toThrow(/is a private image/);
+  await set({ shared: true });
+  await useTemplate('app_docker.tar', user);
+  await bed.call('DELETE', `/cluster/registries/${registry.host}`, {});
+  await expect(useTemplate('app_docker.tar', user)).rejects.toThrow(/is a private image/);
+});
+
+it('lets other users create a container from a public image that was pulled with a login', async () => {
+  const layout = new Layout();
+  const annotations = { 'org.opencontainers.image.ref.name': '1' };
+  const served = join(folder, 'public');
+  await mkdir(served);
+  execFileSync('tar', ['-xC', served], {
+    input: layout.archive([{ ...layout.image({ layers }), annotations }]),
+  });
+  const { host, stop } = await startRegistry(served, 'open');
+  onTestFinished(stop);
+  await bed.call('PUT', `/cluster/registries/${host}`, login);
+  const params = { reference: `${host}/open:1` };
+  expect((await bed.task('POST', '/nodes/pve1/storage/local/oci-registry-pull', params)).status).toBe('OK');
+  await useTemplate('open_1.tar', user);
 });

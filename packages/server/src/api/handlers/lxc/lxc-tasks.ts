@@ -33,6 +33,7 @@ import { manageNewGuest } from '../../../ha/documents.ts';
 import { startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import { authorizeVolumeRead } from '../../../storage/core/volume-access.ts';
+import { authorizePrivateImage } from '../../../storage/sources/oci/private-images.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -107,7 +108,8 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
 export async function authorizeTemplate(services: Services, call: Call, ostemplate: string): Promise<void> {
   if (!ostemplate.startsWith('/')) {
     authorizeVolumeRead(call, { storage: parseVolumeId(ostemplate).storage, content: 'vztmpl' });
-    return assertContainerTemplate(services, ostemplate);
+    await assertContainerTemplate(services, ostemplate);
+    return authorizePrivateImage(services, call, ostemplate);
   }
   if (!call.isRoot)
     throw new RyokanError(

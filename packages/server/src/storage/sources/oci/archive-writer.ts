@@ -6,7 +6,7 @@ import { compressionOf } from '../../../host/archive-compression.ts';
 import { encodePaxRecords, encodeTarHeader, tarEnd, tarPadding, tarPaddingBytes } from '../../../util/tar.ts';
 import { type Blob, decompress, readBlob, wholeFile } from './blob.ts';
 import { damaged } from './errors.ts';
-import { referenceAnnotation } from './image.ts';
+import { privateAnnotation, referenceAnnotation } from './image.ts';
 import {
   artifactProblem,
   assertRunnable,
@@ -23,6 +23,7 @@ import {
 
 export interface ArchiveOptions {
   readonly reference: string;
+  readonly isPrivate?: boolean;
   /** Stores the layers uncompressed, so that each later use saves that work. */
   readonly decompresses: boolean;
   /** Called before each write, and rejects if there is no space for it. */
@@ -137,6 +138,7 @@ export async function writeArchive(folder: string, target: string, options: Arch
     const annotations = {
       'org.opencontainers.image.ref.name': 'latest',
       [referenceAnnotation]: options.reference,
+      ...(options.isPrivate ? { [privateAnnotation]: 'true' } : {}),
     };
     const entry = { ...(await addBlob('manifest.v1+json', json(image))), annotations };
     await add('index.json', json({ schemaVersion: 2, manifests: [entry] }));

@@ -22,12 +22,16 @@ import { withScratchSpace } from './scratch-space.ts';
 
 /** The annotation in index.json that records where a pull has found the image. */
 export const referenceAnnotation = 'ryokan.source.reference';
+/** The annotation in index.json that marks an image which the registry has sent only for a login that was not shared. */
+export const privateAnnotation = 'ryokan.source.private';
 
 export interface ImageInfo {
   /** Digest of the image's configuration, which Docker calls the image ID. */
   readonly id: string;
   /** Only a pulled image has a reference. */
   readonly reference?: string;
+  /** See `privateAnnotation`. */
+  readonly isPrivate?: true;
   /** The image's `config` object, not validated. */
   readonly config: unknown;
   /** The absolute paths that the image declares as volumes. */
@@ -142,5 +146,6 @@ function infoOf({ id, platform: { config }, annotations }: ChosenImage): ImageIn
     config,
     volumes: [...new Set(volumes)],
     ...(source ? { reference: formatImageReference(source) } : {}),
+    ...(annotations[privateAnnotation] === 'true' ? { isPrivate: true } : {}),
   };
 }

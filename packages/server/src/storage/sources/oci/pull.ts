@@ -32,6 +32,7 @@ import {
   requireDigest,
   stringOf,
 } from './manifest.ts';
+import { connectionTo } from './registries.ts';
 import { ScratchSpace } from './scratch-space.ts';
 import { type RegistryClient, type RegistryServices, runSkopeo } from './skopeo.ts';
 
@@ -139,6 +140,25 @@ export async function remoteImageId(
   return id;
 }
 
+/**
+ * Returns true if the client uses a login that is not shared, and the registry does not offer the image without it.
+ * A login may also serve only to raise a rate limit. If the registry does not respond, the image counts as private.
+ */
+async function isPrivateImage(
+  services: RegistryServices,
+  { caller, reach }: RegistryClient,
+  reference: ImageReference,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const anonymous = { reach, caller: { can: () => false } };
+  const loginOf = (user: typeof caller) => connectionTo(services.store, reference.registry, user).login;
+  if (!loginOf(caller) || loginOf(anonymous.caller)) return false;
+  const offered =
+    (await digestByHead(services, anonymous, reference, signal)) ??
+    (await resolveImage(services, anonymous, reference, signal).catch(() => undefined));
+  return offered === undefined;
+}
+
 export interface DownloadTarget {
   readonly storage: string;
   /** Returns the file name for a digest, which differs from the expected one if the tag has just moved. */
@@ -177,6 +197,7 @@ export async function downloadImage(
     );
     const options = {
       reference: name,
+      isPrivate: await isPrivateImage(services, client, reference, task.signal),
       decompresses: target.decompresses,
       takeSpace,
       signal: task.signal,

@@ -25,10 +25,13 @@ export const isLocalRegistry = (registry: string): boolean =>
   /^(?:localhost|127(?:\.\d+){3})(?::\d+)?$/.test(registry);
 
 /** A login opens every private image of its account, so others than its administrators get it only if it is shared. */
+export const mayUseLogin = (store: ConfigStore, registry: string, user: RegistryUser): boolean =>
+  user.can('/', ['Sys.Modify']) || documents.read(store, registry)?.shared === true;
+
 export function connectionTo(store: ConfigStore, registry: string, user: RegistryUser): RegistryConnection {
-  const { username, password, shared, ca, insecure } = documents.read(store, registry) ?? {};
+  const { username, password, ca, insecure } = documents.read(store, registry) ?? {};
   const login = username && password ? { username, password } : undefined;
-  const mayUse = shared === true || user.can('/', ['Sys.Modify']);
+  const mayUse = mayUseLogin(store, registry, user);
   return {
     login: mayUse ? login : undefined,
     isLoginWithheld: login !== undefined && !mayUse,

@@ -18,6 +18,8 @@ export const oci = {
   'oci.noStorage':
     'イメージを保存できる、コンテナテンプレート用の有効なストレージがありません。管理者に {0} の付与を依頼してください。',
   'oci.noSuchRegistry': 'レジストリ「{0}」の設定は保存されていません。',
+  'oci.privateImage':
+    '「{0}」は非公開イメージで、「{1}」のログイン情報はあなたに共有されていません。管理者に「ryokan registry set {2} --shared」の実行を依頼してください。',
   'oci.plainHttp':
     '{0}。このレジストリを暗号化なしで使用するには、「ryokan registry set {1} --insecure」を実行してください。',
   'oci.severalImages': '複数のイメージが含まれています。イメージごとに別のファイルに保存してください。',
