@@ -9,7 +9,7 @@ import { adoptionOf, backupsInUse } from '../backup/core/guest-state.ts';
 import { ownershipOf } from '../backup/core/ownership.ts';
 import { versionOf } from '../backup/keep/backup-facts.ts';
 import { ownerKey } from '../backup/keep/backup-identity.ts';
-import { type Depth, findLack } from '../backup/keep/completeness.ts';
+import { type Depth, findLack, latestUnchanged } from '../backup/keep/completeness.ts';
 import { inspectBackups } from '../backup/keep/inspection.ts';
 import { latestWithLostChunks } from '../backup/keep/lost-chunks.ts';
 import { backupOf } from '../backup/keep/prune.ts';
@@ -104,16 +104,19 @@ export async function attributeBackups(
 
 /**
  * Like `attributeBackups`, but a backup that makes older ones of its guest dispensable is only the last usable one if it
- * is complete. Rejects if that cannot be determined. `unconfirmed` is the result of `attributeBackups`, if the caller has it.
+ * is complete. Rejects if that cannot be determined. The caller may already have the result of `attributeBackups` as
+ * `unconfirmed`, and the volume IDs of backups that are `complete` at this depth.
  */
 export async function attributeConfirmed(
   services: GuestServices,
   volumes: readonly Volume[],
   read: Awaited<ReturnType<typeof readBackups>>,
   depth: Depth,
-  unconfirmed?: AttributedBackup[],
+  { unconfirmed, complete }: { unconfirmed?: AttributedBackup[]; complete?: ReadonlySet<string> } = {},
 ): Promise<AttributedBackup[]> {
-  const unchecked = new Map(volumes.map((volume) => [volume.volid, volume]));
+  const unchecked = new Map(
+    volumes.filter(({ volid }) => !complete?.has(volid)).map((volume) => [volume.volid, volume]),
+  );
   const incomplete = new Set(volumes.map(({ volid }) => volid).filter((volid) => read.incomplete.has(volid)));
   let backups = unconfirmed ?? (await attributeBackups(services, volumes, read));
   for (;;) {
@@ -146,6 +149,8 @@ export async function uncoveredBackups(
   const upcomingPrunes = upcomingPrunesOn(services, storage);
   const hasServer = services.storage.config(storage).type === 'pbs';
   const read = await readBackups(services, storage, volumes, caller.signal);
+  let checked: Promise<Set<string>> | undefined;
+  const unchanged = () => (checked ??= latestUnchanged(services.storage, storage, volumes));
   const skipped = (name: string, reason: AnyText): UncheckedItem => ({
     node,
     name,
@@ -163,7 +168,10 @@ export async function uncoveredBackups(
       caller.can(`/vms/${vmid}`, ['VM.Backup']);
     const unconfirmed = await attributeBackups(services, group, read);
     const backups = unconfirmed.some((backup) => whyUncovered(backup, isPruned, hasServer))
-      ? await attributeConfirmed(services, group, read, 'changed-files', unconfirmed)
+      ? await attributeConfirmed(services, group, read, 'changed-files', {
+          unconfirmed,
+          complete: await unchanged(),
+        })
       : unconfirmed;
     for (const { volid } of group) {
       const problem = read.problems.get(volid);

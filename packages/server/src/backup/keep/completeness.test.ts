@@ -21,7 +21,7 @@ import { DynamicIndex, sha256 } from '../../storage/datastore/index-file.ts';
 import { backupsCheck } from '../check/health/backups.ts';
 import { updateBackupState } from '../core/guest-state.ts';
 import { BackupInventory } from './backup-inventory.ts';
-import { latestIncomplete } from './completeness.ts';
+import { latestIncomplete, latestUnchanged } from './completeness.ts';
 import { markedBackups, pruneBackups } from './prune.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
@@ -240,5 +240,8 @@ test('finds the one truncated backup among those of many guests', async () => {
   expect(await incomplete()).toEqual([]);
   await truncate(join(first, 'root.pxar.didx'), 100);
   await settle();
+  const unchanged = [...(await latestUnchanged(bed.services.storage, 'local', await listed()))];
+  expect(unchanged).toHaveLength(29);
+  expect(unchanged.join()).not.toContain('ct/100/');
   expect(await incomplete()).toEqual([expect.stringContaining('ct/100/')]);
 });

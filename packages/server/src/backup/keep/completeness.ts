@@ -119,11 +119,9 @@ export async function latestIncomplete(
   { onlyKnown = false, budgetMs = 100 }: CheckScope = {},
 ): Promise<Set<string>> {
   const found = new Set<string>();
-  const groups = [...Map.groupBy(backups, ({ vmid }) => vmid).values()];
-  const lookup = groups.length > 0 && storages.backupIndex?.(storage).lookup<Check>('check', groups.length);
-  if (!lookup) return found;
-  for (const group of groups) group.sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
-  const checkOf = (backup: ListedBackup) => lookup(parseVolumeId(backup.volid).name, versionOf(backup));
+  const groups = newestFirst(backups);
+  const checkOf = checkLookup(storages, storage, groups.length);
+  if (!checkOf) return found;
   const driver = onlyKnown ? undefined : await storages.driver(storage);
   const checksFiles = driver?.capabilities.localPath === true;
   const newest = groups.flatMap((group) => group.slice(0, 1));
@@ -143,6 +141,32 @@ export async function latestIncomplete(
       found.add(backup.volid);
     }
   return found;
+}
+
+/** Returns the volume IDs of the newest backups for which `findLack` with `changed-files` has nothing to check. May omit some. */
+export async function latestUnchanged(
+  storages: IndexedStorages,
+  storage: string,
+  backups: readonly ListedBackup[],
+): Promise<Set<string>> {
+  const newest = newestFirst(backups).flatMap((group) => group.slice(0, 1));
+  const checkOf = checkLookup(storages, storage, newest.length);
+  if (!checkOf) return new Set();
+  const driver = await storages.driver(storage);
+  const unchanged = driver.capabilities.localPath ? await findUnchanged(driver, newest, checkOf) : [];
+  return new Set([...unchanged].map(({ volid }) => volid));
+}
+
+/** Groups the backups by VMID. */
+const newestFirst = (backups: readonly ListedBackup[]): ListedBackup[][] =>
+  [...Map.groupBy(backups, ({ vmid }) => vmid).values()].map((group) =>
+    group.sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0)),
+  );
+
+/** Returns a function that finds the last check of a backup, for about `count` calls. */
+function checkLookup(storages: IndexedStorages, storage: string, count: number) {
+  const lookup = count > 0 && storages.backupIndex?.(storage).lookup<Check>('check', count);
+  return lookup && ((backup: ListedBackup) => lookup(parseVolumeId(backup.volid).name, versionOf(backup)));
 }
 
 /** Returns the backups that have passed their check and are unchanged. May omit some, which the caller then checks singly. */
