@@ -16,7 +16,7 @@ import {
   storedPortForwards,
 } from './port-forwards.ts';
 import { portRangeOfPool, setPortRange } from './port-ranges.ts';
-import { listPortForwards } from './port-routing.ts';
+import { listPortForwards, waitForPortRules } from './port-routing.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -118,6 +118,17 @@ test("relays the port of a migrated guest to its node's uplink, unless the forwa
     { state: 'disconnected' },
   ]);
   expect(forwardsOnNode(store, storedPortForwards(store), 'pve2')).toMatchObject([{ vmid: 100 }]);
+});
+
+test('waits until the kernel has the rule of a new forward', async () => {
+  const { host, write, migrate } = await setUp();
+  await addPortForward(host, { vmid: 100, guestPort: 22 }, author);
+  const nodes = { pve1: { id: 1, address: '192.0.2.1' }, pve2: { id: 2, address: '192.0.2.2' } };
+  await write({ [membersPath]: JSON.stringify({ name: 'test', version: 1, nodes }) });
+  await migrate(100);
+  const loaded = vi.mocked(portRules.loadedPortRules).mockResolvedValueOnce([]).mockResolvedValueOnce([]);
+  await waitForPortRules(host, 100, new AbortController().signal);
+  expect(loaded).toHaveBeenCalledTimes(3);
 });
 
 test('keeps the first claim to a name on the NAT bridge', async () => {

@@ -25,6 +25,8 @@ import type { PlannedVnet } from '../../network/sdn/compiler/plan.ts';
 import { isClosed, isRouted } from '../../network/sdn/compiler/routed-zones.ts';
 import { type Allocation, readableAllocations } from '../../network/sdn/ipam/state.ts';
 import { readApplied } from '../../network/sdn/runtime/applied.ts';
+import { deadline } from '../../util/deadline.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import { guestOwner, salvageGuest } from '../core/guest-store.ts';
 import { identityOf } from '../core/identity.ts';
 import { guestDrivers } from '../drivers.ts';
@@ -204,6 +206,15 @@ export async function listPortForwards(host: ForwardHost, vmid?: number): Promis
       ? { ...forward, state: 'pending' }
       : forward;
   });
+}
+
+const loadTimeout = deadline(15_000, 'load');
+
+/** A task calls this before it reports a local guest's forwards as usable, because the daemon loads their rules. */
+export async function waitForPortRules(host: ForwardHost, vmid: number, signal: AbortSignal): Promise<void> {
+  const areLoaded = async () =>
+    (await listPortForwards(host, vmid)).every(({ state }) => state !== 'pending');
+  await waitUntil(areLoaded, { intervalMs: 50, maxIntervalMs: 1000, timeoutMs: loadTimeout.ms(), signal });
 }
 
 const tableKey = ({ paths }: ForwardHost, target?: Target): string =>

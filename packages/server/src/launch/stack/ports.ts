@@ -12,6 +12,7 @@ import {
   storedPortForwards,
 } from '../../guests/network/port-forwards.ts';
 import { portRangeOfGuest } from '../../guests/network/port-ranges.ts';
+import { waitForPortRules } from '../../guests/network/port-routing.ts';
 import type { Stack } from '../../guests/stack/commands.ts';
 import { rememberDroppedForward } from '../../guests/stack/dropped-forwards.ts';
 import type { NodePort } from '../../network/port-rules.ts';
@@ -117,6 +118,7 @@ export class StackPorts {
             task.warn(msg`[stack.notForwarded] Port ${label} is not forwarded: ${textOf(error)}`),
         );
     }
+    await waitForPortRules(services, vmid, task.signal);
   }
 
   private async removeUnpublished(task: TaskContext): Promise<void> {
