@@ -1,5 +1,5 @@
 /** Tests where the default job goes when a storage is added, and the reason that is given if it stays. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -9,10 +9,15 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import { formatSections, sectionValue } from '../../config-store/documents/section-document.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import * as mountTable from '../../host/mount-table.ts';
+import { testTask } from '../../node/testing/services.ts';
+import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
 import * as disks from '../../storage/hardware/disks/backing-disks.ts';
 import { jobs } from '../../tasks/jobs/jobs.ts';
 import { firstJob } from '../core/default-job.ts';
+import { withOrigin } from '../core/origin.ts';
+import { copyName } from '../keep/node-config/node-copy.ts';
 import { defaultJobRemedy } from './default-job-storage.ts';
+import { runBackup } from './run.ts';
 
 let bed: Testbed;
 let folder: string;
@@ -42,6 +47,7 @@ beforeEach(async () => {
   vi.spyOn(disks, 'backingDisks').mockImplementation(async (place) => [
     place.startsWith(path) ? 'sdb' : 'sda',
   ]);
+  vi.spyOn(disks, 'isRemovableDisk').mockResolvedValue(false);
 });
 afterEach(async () => {
   vi.restoreAllMocks();
@@ -127,3 +133,67 @@ test.each([{ content: '' }, { content: 'iso' }, { delete: 'content' }])(
     ]);
   },
 );
+
+test('does not move to a removable disk', async () => {
+  vi.spyOn(disks, 'isRemovableDisk').mockImplementation(async (name) => name === 'sdb');
+  await add();
+  expect([jobStorage(), await remedy()]).toEqual(['local', expect.stringContaining('removable disk')]);
+});
+
+/** Fills the backup folder of `d2` with one backup per maker, oldest first, and with empty files. */
+async function fillFolder(makers: readonly string[], files: readonly string[]): Promise<void> {
+  const dump = join(path, 'dump');
+  await mkdir(dump);
+  for (const [index, maker] of makers.entries()) {
+    const backup = await new FolderDatastore(dump).begin({ type: 'ct', vmid: 100, time: 1e9 + index });
+    const origin = maker === 'Ryokan' ? { job: 'default-backup', storage: 'backup' } : undefined;
+    await backup.addBlob('pct.conf', Buffer.from(withOrigin('memory: 64\n', 'lxc', origin)));
+    await backup.finish();
+  }
+  for (const file of files) await writeFile(join(dump, file), '');
+}
+
+test.each([
+  ['the backups of Proxmox VE', ['Proxmox VE'], []],
+  ['the backups of Proxmox VE and a later one of this node', ['Proxmox VE', 'Ryokan'], [copyName('pve1')]],
+  ['the backups of another Ryokan host', ['Ryokan'], [copyName('other')]],
+  ['an empty datastore of Proxmox Backup Server', [], ['.lock']],
+])('does not move to a folder with %s', async (_title, makers, files) => {
+  await fillFolder(makers, files);
+  await add();
+  expect([jobStorage(), await remedy()]).toEqual(['local', expect.stringContaining('another host')]);
+});
+
+test('moves to the folder that the node used before it was reinstalled', async () => {
+  await fillFolder(['Ryokan'], [copyName('pve1')]);
+  await add();
+  expect(jobStorage()).toBe('d2');
+});
+
+test('returns to local while its storage is disabled', async () => {
+  await add();
+  await bed.call('PUT', '/storage/d2', { disable: 1 });
+  expect(jobStorage()).toBe('local');
+  await bed.call('PUT', '/storage/d2', { disable: 0 });
+  expect(jobStorage()).toBe('d2');
+});
+
+test.each([
+  ['writes to local with a warning', '', true],
+  ['fails if the user has changed it', '\tbwlimit 1000\n', false],
+])('while its storage is offline, the job %s', async (_title, change, usesLocal) => {
+  await add();
+  const { services } = bed;
+  const text = `${services.store.get('jobs.cfg')?.text.trimEnd()}\n${change}`;
+  await services.store.commit([], [{ path: 'jobs.cfg', text }]);
+  const driver = services.storage.driver.bind(services.storage);
+  vi.spyOn(services.storage, 'driver').mockImplementation((storage) =>
+    storage === 'd2' ? Promise.reject(new Error('no disk')) : driver(storage),
+  );
+  const lines: string[] = [];
+  const log = (line: unknown) => void lines.push(String(line));
+  const request = { all: true, storage: 'd2', 'job-id': 'default-backup' };
+  await runBackup(services, request, testTask({ user: 'root@pam', log, warn: log })).catch(log);
+  expect(lines.join('\n')).toContain('no disk');
+  expect(lines.some((line) => line.includes('new backup job: storage local'))).toBe(usesLocal);
+});

@@ -19,11 +19,13 @@ import {
   storageConfigPath,
 } from '../../storage/core/config/storage-config.ts';
 import type { StorageConfig } from '../../storage/core/driver.ts';
-import { backingDisks } from '../../storage/hardware/disks/backing-disks.ts';
+import { backingDisks, isRemovableDisk } from '../../storage/hardware/disks/backing-disks.ts';
 import { changeJob, jobs } from '../../tasks/jobs/jobs.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import {
   addStorageRemedy,
   defaultJob,
+  defaultRetention,
   firstStorage,
   hasSameOptions,
   isUnchangedDefaultJob,
@@ -31,6 +33,8 @@ import {
 import { jobSectionType } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 import { isNodeFileSystem, isSharedFileSystem } from '../core/space/shared-file-system.ts';
+import { hasForeignBackups } from './foreign-backups.ts';
+import type { BackupRunRequest } from './selection.ts';
 
 type Services = BackupServices & { readonly log: Logger };
 
@@ -55,7 +59,7 @@ export function watchDefaultJob(services: Services): () => Promise<void> {
 export const placeDefaultJob = (services: Services): Promise<void> =>
   Promise.race([place(services), sleep(maxWaitMs, undefined, { ref: false })]);
 
-/** Moves the job to the first separate backup storage, or back if that storage has been removed. Never rejects. */
+/** Moves the job to the first separate backup storage, or back if that storage is removed or disabled. Never rejects. */
 async function place(services: Services): Promise<void> {
   const { store, log } = services;
   try {
@@ -79,11 +83,37 @@ async function place(services: Services): Promise<void> {
 async function chooseStorage(services: Services, job: Section): Promise<StorageConfig | undefined> {
   const configs = services.storage.configs().filter(acceptsBackups);
   const others = configs.filter(({ storage }) => storage !== firstStorage);
-  // A storage that is only disabled or offline keeps the job, whose failure the user then sees.
-  const present = configs.find(({ storage }) => storage === sectionValue(job, 'storage'));
+  // An offline storage keeps the job, because other nodes may reach it. See `withAvailableStorage`.
+  const present = configs.find(
+    ({ storage, properties }) => storage === sectionValue(job, 'storage') && !isOn(properties.disable),
+  );
   if (present && (present.storage !== firstStorage || readerOf(services, firstStorage))) return present;
   for (const config of others) if (!(await obstacleOf(services, config))) return config;
   return configs.find(({ storage }) => storage === firstStorage);
+}
+
+/** Redirects a run of the unchanged default job to the first storage, with a warning, if its own storage is offline. */
+export async function withAvailableStorage(
+  services: BackupServices,
+  request: BackupRunRequest,
+  task: TaskContext,
+): Promise<BackupRunRequest> {
+  const { storage, 'job-id': id } = request;
+  if (id === undefined || storage === undefined || storage === firstStorage) return request;
+  const job = jobs(services.store, jobSectionType).find(isUnchangedDefaultJob);
+  if (job?.id !== id || sectionValue(job, 'storage') !== storage) return request;
+  const first = services.storage.configs().find((config) => config.storage === firstStorage);
+  if (!first || !acceptsBackups(first) || isOn(first.properties.disable)) return request;
+  try {
+    await (await services.storage.driver(storage)).status();
+    return request;
+  } catch (error) {
+    task.warn(
+      msg`[backup.defaultJobFallback] this run writes to storage '${firstStorage}', because '${storage}' is not available: ${textOf(error)}`,
+    );
+    const retention = first.properties['prune-backups'] ?? defaultRetention;
+    return { ...request, storage: firstStorage, 'prune-backups': retention };
+  }
 }
 
 /** Returns a second site that reads the storage. Its standbys would stop following if the job moved away. */
@@ -118,7 +148,7 @@ async function obstacleOf(services: BackupServices, config: StorageConfig): Prom
     return {
       text: msg`[health.defaultJobNotShared] Storage '${storage}' is not shared by all nodes. Make it available to all of them, or add a job for each node that has it.`,
     };
-  const obstacle = await diskObstacleOf(services, config).catch((error: unknown) => ({
+  const obstacle = await onlineObstacleOf(services, config).catch((error: unknown) => ({
     text: msg`[health.defaultJobOffline] Storage '${storage}' is not available: ${textOf(error)}`,
   }));
   if (obstacle || acceptsBackups(config)) return obstacle;
@@ -128,7 +158,20 @@ async function obstacleOf(services: BackupServices, config: StorageConfig): Prom
   };
 }
 
-/** Checks that the storage shares no disk with the node, and no file system with guests. Throws if it is offline. */
+/** Checks the disks of the storage and the backups that it has. Throws if it is offline. */
+async function onlineObstacleOf(
+  services: BackupServices,
+  config: StorageConfig,
+): Promise<Obstacle | undefined> {
+  const { storage } = config;
+  const obstacle = await diskObstacleOf(services, config);
+  if (obstacle || !acceptsBackups(config) || !(await hasForeignBackups(services, storage))) return obstacle;
+  return {
+    text: msg`[health.defaultJobForeign] Storage '${storage}' seems to hold the backups of another host or program. Add another storage, or select this one in the job.`,
+  };
+}
+
+/** Checks that the storage is on fixed disks that the node does not use, and shares no file system with guests. */
 async function diskObstacleOf(
   services: BackupServices,
   config: StorageConfig,
@@ -144,6 +187,10 @@ async function diskObstacleOf(
     return {
       text: msg`[health.defaultJobSameDisk] Storage '${storage}' is on the system disk too.`,
       isFinal: true,
+    };
+  if ((await Promise.all(own.map((disk) => isRemovableDisk(disk)))).includes(true))
+    return {
+      text: msg`[health.defaultJobRemovable] Storage '${storage}' is on a USB or removable disk. If the disk stays connected, select this storage in the job.`,
     };
   if (!(await isSharedFileSystem(services, folder))) return undefined;
   return {

@@ -19,6 +19,7 @@ import { planRun, type RunPlan } from '../core/run-plan.ts';
 import type { BackupServices } from '../core/services.ts';
 import { assertBackupsCopyable, copyBackups } from '../keep/copy-backups.ts';
 import { backupGuest } from './backup-guest.ts';
+import { withAvailableStorage } from './default-job-storage.ts';
 import { type OpenRun, withJobHooks } from './job-hooks.ts';
 import { type DueBackups, dueBackups, recordFailedRun } from './job-runs/unfinished-runs.ts';
 import { withNodeBackupLock } from './node-lock.ts';
@@ -78,7 +79,8 @@ async function performRun(
 ): Promise<void> {
   const defaults = readNodeDefaults();
   for (const problem of defaults.problems) task.warn(problem);
-  const plan = planRun(withGuestJob(services, request, task.user), defaults.options);
+  const available = await withAvailableStorage(services, request, task);
+  const plan = planRun(withGuestJob(services, available, task.user), defaults.options);
   const { options } = plan;
   const guests = permittedGuests(services, selected, task.user);
   reportSelection(services, options, selected, task);

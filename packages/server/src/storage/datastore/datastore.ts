@@ -48,6 +48,8 @@ export interface Datastore {
   keepFile?(name: string, data: Buffer, series: string): Promise<void>;
   /** Returns the file that `keepFile` would replace, if any. */
   keptFile?(name: string): Promise<Buffer | undefined>;
+  /** Returns true if `keepFile` has stored a file with this name. */
+  hasKeptFile?(name: string): Promise<boolean>;
   /**
    * Frees the space of removed backups. `isForced` starts a scan even without the record of a removal, for
    * which there may have been no space. Not implemented if the server runs its own garbage collection.

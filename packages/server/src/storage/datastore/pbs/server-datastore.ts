@@ -158,7 +158,7 @@ export class ServerDatastore implements Datastore {
   async keepFile(name: string, data: Buffer, series: string): Promise<void> {
     const { store, namespace: ns } = this.options;
     const marker = `series-${series}`;
-    const group = { 'backup-type': 'host', 'backup-id': name.replace(/\.sealed$/, '') };
+    const group = { 'backup-type': 'host', 'backup-id': groupOfFile(name) };
     const listGroup = async () =>
       (await this.snapshots(group['backup-id'])).filter((snapshot) => snapshot['backup-type'] === 'host');
     const time = Math.max(
@@ -193,6 +193,10 @@ export class ServerDatastore implements Datastore {
       (copy) => isFinished(copy) && !copy.protected && hasFile(copy, `${marker}.blob`),
     );
     await this.removeIfAllowed([...copies.slice(0, -maxConfigBackups), ...supersededUnfinished(all)]);
+  }
+
+  async hasKeptFile(name: string): Promise<boolean> {
+    return (await this.snapshots(groupOfFile(name))).some((snapshot) => snapshot['backup-type'] === 'host');
   }
 
   /** Lists the backups, oldest first. */
@@ -304,3 +308,6 @@ const snapshotQuery = ({ type, vmid, time }: { type: string; vmid: number | stri
   'backup-id': vmid,
   'backup-time': time,
 });
+
+/** Returns the ID of the backup group in which `keepFile` stores a file. */
+const groupOfFile = (name: string): string => name.replace(/\.sealed$/, '');

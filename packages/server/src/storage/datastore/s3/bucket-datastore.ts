@@ -250,6 +250,10 @@ export class BucketDatastore implements Datastore {
     return this.get(name);
   }
 
+  async hasKeptFile(name: string): Promise<boolean> {
+    return (await this.keptFile(name)) !== undefined;
+  }
+
   async collect(signal?: AbortSignal, isForced = false): Promise<GarbageCollectionResult> {
     if (!isForced && !this.needsCollection && !(await this.get(gcNeededMarkerFile)))
       return { chunks: 0, bytes: 0, waitsFor: [] };

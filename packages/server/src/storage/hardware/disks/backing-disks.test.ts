@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { backingDisks, type DiskTopology } from './backing-disks.ts';
+import { backingDisks, type DiskTopology, isRemovableDisk } from './backing-disks.ts';
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'ryokan-disks-')));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -55,4 +55,15 @@ test.each([
   ['nas/file', {}, []],
 ])('finds that %s with the storage options %j is on %j', async (path, options, disks) => {
   expect(await backingDisks(at(path), options, topology)).toEqual(disks);
+});
+
+test.each([
+  ['pci0000:00/0000:00:14.0/usb2/2-1/host6/block/sdx', '0', true],
+  ['pci0000:00/0000:00:17.0/ata1/host0/block/sdy', '1', true],
+  ['pci0000:00/0000:00:17.0/ata2/host1/block/sdz', '0', false],
+])('the disk %s with the flag removable=%s is removable: %s', async (path, flag, expected) => {
+  create(`sys/devices/${path}/size`);
+  writeFileSync(at(`sys/devices/${path}/removable`), `${flag}\n`);
+  create(`sys/class/block/${basename(path)}`, `sys/devices/${path}`);
+  expect(await isRemovableDisk(basename(path), topology)).toBe(expected);
 });

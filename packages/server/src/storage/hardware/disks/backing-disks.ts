@@ -1,7 +1,7 @@
 /** Finds the disks that hold a file or block device, through partitions, LVM, md, btrfs subvolumes and ZFS. */
 
 import { existsSync } from 'node:fs';
-import { realpath } from 'node:fs/promises';
+import { readFile, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { readDirOrEmpty } from '../../../host/files.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
@@ -65,6 +65,14 @@ export async function backingDisks(
     .at(-1);
   if (mount?.type === 'zfs') return disksOfDataset(mount.source);
   return mount?.source.startsWith(`${dev}/`) ? disksOf([mount.source]) : [];
+}
+
+/** Returns true for a disk on USB, whose enclosure usually reports a fixed medium, and for a removable medium. */
+export async function isRemovableDisk(name: string, { sys } = thisMachine): Promise<boolean> {
+  const link = join(sys, 'class/block', name);
+  if (!existsSync(join(link, 'removable'))) return false;
+  const [folder, flag] = await Promise.all([realpath(link), readFile(join(link, 'removable'), 'utf8')]);
+  return /\/usb\d+\//.test(folder) || flag.trim() === '1';
 }
 
 async function disksBelow(sys: string, name: string): Promise<string[]> {
