@@ -6,6 +6,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { importedBackupState } from '../../backup/core/ownership.ts';
 import {
   type ConfigProperties,
   newConfigFile,
@@ -22,7 +23,7 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../../guests/core/guest-store.ts';
-import { withAdoptedUid } from '../../guests/core/identity.ts';
+import { identityOf, withAdoptedUid } from '../../guests/core/identity.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { type StreamFormat, streamFormats } from '../../storage/copy/streams/format.ts';
 import { receiveFormats, receiveVolume } from '../../storage/copy/streams/volume-streams.ts';
@@ -281,7 +282,8 @@ export class IncomingTunnel {
     const authorize = (storage: string) => this.authorizeTargetStorage(storage);
     const placed = (await createGeneratedVolumes?.(services, vmid, own, authorize, task)) ?? own;
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
-    const adopted = this.uid === undefined ? placed : withAdoptedUid(services.store, placed, this.uid);
+    const adopted = withAdoptedUid(services.store, placed, this.uid);
+    await services.store.commit([], [importedBackupState(vmid, identityOf(adopted))], { author: task.user });
     // The lock tells the undo step that the guest is incomplete.
     await writeGuest(services.store, guest, newConfigFile({ ...adopted, lock: 'create' }), task.user);
     if (typeof firewall === 'string' && firewall !== '')

@@ -8,6 +8,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, expect, test, vi } from 'vitest';
+import { ownershipOf } from '../../backup/core/ownership.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import {
   type GuestType,
@@ -16,7 +17,7 @@ import {
   updateGuestConfigFile,
   withoutConfigLock,
 } from '../../guests/core/guest-store.ts';
-import { currentIdentity } from '../../guests/core/identity.ts';
+import { currentIdentity, identityOf } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { recoverGuests } from '../../ha/manual-recovery.ts';
 import { dataPaths } from '../../host/paths.ts';
@@ -206,4 +207,19 @@ test('adopts a free uid on the target, and replaces a taken one only with allow-
   expect(await receive(201, { uid, 'allow-new-uid': 1 })).toMatch(new RegExp(`^(?!${uid})\\w+$`));
   expect(await receive(202, { uid: 'b'.repeat(20) })).toBe('b'.repeat(20));
   await expect(receive(203, { uid: 'a,ctime=1' })).rejects.toThrow("'uid' is invalid");
+});
+
+test.each([
+  ['without a uid', undefined],
+  ['with a uid', uid],
+])('exempts the earlier backups of a guest that arrives %s from retention', async (_title, offered) => {
+  const { store, services, task } = await setUp('lxc', 'lock: create\n');
+  const permissions = partial<TunnelPermissions>({ authorizeConfig() {} });
+  const tunnel = new IncomingTunnel(services, guestDrivers.lxc, 100, permissions, testTask(task));
+  if (offered) await tunnel.handle('identity', { uid: offered });
+  await tunnel.handle('config', { conf: 'hostname: web\n' });
+  const ownership = await ownershipOf({ ...services, paths: dataPaths('/nonexistent') }, 100);
+  const atSource = { ...identityOf({ hostname: 'web' }), uid: offered };
+  expect(ownership.isOwn(atSource, 1000)).toBe(false);
+  expect(ownership.isOwn(currentIdentity(store, 100) ?? atSource, Date.now() / 1000)).toBe(true);
 });
