@@ -1,4 +1,5 @@
 import { quotaSet } from '@ryokan/api/methods/access/quotas.ts';
+import { recoveryKeyCreate } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { standbyFailover } from '@ryokan/api/methods/backup/standby.ts';
 import { cephSetupPlan } from '@ryokan/api/methods/ceph/setup.ts';
 import { sdnDryRun } from '@ryokan/api/methods/sdn/apply.ts';
@@ -76,4 +77,19 @@ it('ryokan standby failover --time accepts a local time', async () => {
   expect(Number(daemon.received[0]?.params.get('time'))).toBe(
     new Date(2026, 11, 1, 3, 0, 5).getTime() / 1000,
   );
+});
+
+it.each([
+  ['text', true],
+  ['text', false],
+  ['json', false],
+])('vzdump recovery-key advises to store the key (%s, terminal: %s)', async (format, stdoutIsTerminal) => {
+  daemon.handle = () => ({ body: { data: { key: 'NEW-KEY' } } });
+  const { out, err } = await runTest(['vzdump', 'recovery-key', '--output-format', format], {
+    socket: daemon.socket,
+    manifest: () => buildCliManifest([recoveryKeyCreate], '1.0').manifest,
+    stdoutIsTerminal,
+  });
+  expect(out).toMatch(format === 'text' ? /^NEW-KEY\n$/ : /^{"key":"NEW-KEY"}/);
+  expect(err).toContain('Store this key outside');
 });

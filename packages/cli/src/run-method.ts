@@ -14,7 +14,7 @@ import { promptForJoin } from './commands/join-prompts.ts';
 import { printNotes } from './commands/notes.ts';
 import { confirmConsequences } from './commands/operations/consequences.ts';
 import { confirmQuorumLoss } from './commands/operations/quorum-warning.ts';
-import { askToStoreRecoveryKey } from './commands/operations/recovery-key.ts';
+import { adviseToStoreRecoveryKey, askToStoreRecoveryKey } from './commands/operations/recovery-key.ts';
 import { exitCode, LocalError, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import type { Presenter } from './output/presenter.ts';
@@ -54,6 +54,7 @@ export async function runMethod(
   if (spec.words === 'ha-manager add') await printHaAdvice(session, params);
   if (method.command?.startsWith('ha-manager ')) assertMoveNotBlocked(data);
   const code = await showResponse(session, method, data, presenterOf(method.command ?? ''), params);
+  if (spec.words === 'vzdump recovery-key') adviseToStoreRecoveryKey(session, data);
   const hasBlockers = spec.words === 'pveceph plan' && isRecord(data) && !data.ready;
   return hasBlockers ? exitCode.refused : code;
 }

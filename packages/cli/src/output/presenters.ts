@@ -295,6 +295,8 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pvenode updates cleanable': cleanableList,
   'ryokan import adopt-plan': adoptionPlanText,
   'vzdump missing-disks': missingDisksTable,
+  'vzdump recovery-key': (data) =>
+    isRecord(data) && typeof data.key === 'string' ? `${data.key}\n` : undefined,
   'pvesm reclaimable': reclaimableList,
   'pvesm adopt-backups': adoptionList('adopted'),
   'pvesm adoptable': adoptionList('pvesm adopt-backups would adopt'),

@@ -31,3 +31,11 @@ export async function askToStoreRecoveryKey(
   await system.askLine('Store it outside the cluster, and then press Enter. ');
   return undefined;
 }
+
+/** Writes to stderr, so that a script receives only the key. The response of a dry run has no key. */
+export function adviseToStoreRecoveryKey({ system }: Session, response: unknown): void {
+  if (isRecord(response) && typeof response.key === 'string')
+    system.err(
+      'Store this key outside the cluster, such as in a password manager. It is not shown again, and you need it to rebuild a lost node.\n',
+    );
+}
