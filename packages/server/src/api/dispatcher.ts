@@ -93,8 +93,8 @@ export interface DispatchOptions {
   readonly user?: string | undefined;
   /** The authenticated caller of the batch that this request is part of. */
   readonly batchCaller?: Caller;
-  /** The action of the undo that this request is part of. */
-  readonly action?: Action;
+  /** The action that this request is part of, such as an undo or a launch. */
+  readonly action?: Action | undefined;
   /**
    * Aborted when the client disconnects. Read it only when needed, because it may be created lazily on first
    * access.

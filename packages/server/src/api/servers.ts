@@ -4,6 +4,7 @@ import { chmodSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import { loginHeader, onBehalfOfHeader } from '@ryokan/api/method.ts';
+import { actionHeader, parseAction } from '../config-store/action.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
 import { type CachedBodyRef, SentBodyCache } from '../host/ipc/response-cache.ts';
 import { sendFile, warningHeader } from '../host/ipc/spooled-file.ts';
@@ -191,9 +192,11 @@ async function handleHttpRequest(
   };
   const onBehalfOf = request.headers[onBehalfOfHeader];
   const user = typeof onBehalfOf === 'string' ? decodeURIComponent(onBehalfOf) : undefined;
+  const stepOf = request.headers[actionHeader];
   const reply: HttpReply = await dispatcher.dispatch(head, body, {
     trusted: true,
     user,
+    action: typeof stepOf === 'string' ? parseAction(decodeURIComponent(stepOf)) : undefined,
     signal: abort.signal,
   });
   if (response.destroyed) return;

@@ -20,6 +20,9 @@ export interface Action {
   readonly isPartial?: true;
 }
 
+/** Names the action that a call on the daemon's socket is a step of. The value is percent-encoded JSON. */
+export const actionHeader = 'ryokan-action';
+
 interface Scope {
   readonly user: string;
   /** Cleared at the end, because timers and watches that the request has started keep its scope. */

@@ -7,6 +7,7 @@ import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid, type TaskOutcome, taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, Text, textIn } from '@ryokan/api/text.ts';
 import { backoffMs } from '@ryokan/api/util/backoff.ts';
+import { currentAction } from '../../config-store/action.ts';
 import { callOwnNode } from './local-call.ts';
 import { type CallServices, callNode, type NodeCall } from './node-calls.ts';
 
@@ -15,6 +16,8 @@ export type Transport = (node: string, call: NodeCall) => Promise<unknown>;
 interface ClientOptions {
   /** The user or API token whose permissions apply to `send`. Omit it only for the node's own requests, which run as root@pam. */
   readonly user?: string;
+  /** Records what `send` changes on this node as part of the caller's action, so that undo does not offer it separately. */
+  readonly sendsSteps?: boolean;
   /** How long `get` and the wait for a task tolerate consecutive failures. Default: 60. */
   readonly retrySeconds?: number;
   /** Longest interval between two polls of a task. Default: `pollSeconds`. */
@@ -65,8 +68,11 @@ export class ClusterClient {
     params: ParamsOf<M>,
     connection: Pick<NodeCall, 'isNext'> = {},
   ): Promise<ResultOf<M>> {
-    const { transport, user } = this.options;
-    return transport(node, { ...callOf(method, params), ...connection, user }) as Promise<ResultOf<M>>;
+    const { transport, user, sendsSteps } = this.options;
+    const step = sendsSteps && !method.task ? { action: currentAction() } : {};
+    return transport(node, { ...callOf(method, params), ...connection, ...step, user }) as Promise<
+      ResultOf<M>
+    >;
   }
 
   /** Queries `node` as root@pam. Use `send` if the response must be limited to what the user may see. */

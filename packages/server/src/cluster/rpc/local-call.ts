@@ -3,13 +3,14 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { onBehalfOfHeader } from '@ryokan/api/method.ts';
+import { actionHeader } from '../../config-store/action.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { NodeCall } from './node-calls.ts';
 import { dataOf } from './node-refusal.ts';
 
 export async function callOwnNode(
   { paths }: { readonly paths: Pick<DataPaths, 'daemonSocket'> },
-  { method, path, params, user }: NodeCall,
+  { method, path, params, user, action }: NodeCall,
   signal?: AbortSignal,
 ): Promise<unknown> {
   const httpRequest = request({
@@ -20,6 +21,7 @@ export async function callOwnNode(
     headers: {
       ...(params ? { 'Content-Type': 'application/json' } : {}),
       ...(user === undefined ? {} : { [onBehalfOfHeader]: encodeURIComponent(user) }),
+      ...(action ? { [actionHeader]: encodeURIComponent(JSON.stringify(action)) } : {}),
     },
   });
   httpRequest.end(params && JSON.stringify(params));

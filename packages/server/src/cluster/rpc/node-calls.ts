@@ -3,6 +3,7 @@
 import type { Params } from '@ryokan/api/client.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { Action } from '../../config-store/action.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import {
   forwardingTokenHeader,
@@ -35,6 +36,8 @@ export interface NodeCall {
   readonly isNext?: boolean;
   /** Default: root@pam. */
   readonly user?: string | undefined;
+  /** The action that the call is a step of. Only the local daemon receives it. */
+  readonly action?: Action | undefined;
   /** Parameters for the request body. */
   readonly params?: Params;
 }

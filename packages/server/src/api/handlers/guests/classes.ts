@@ -110,7 +110,7 @@ function taskHandlers(table: HandlerTable, services: Services): void {
     services,
     caller: callOf(services, task),
     reach: urlReach(services, task.user),
-    client: clusterClient(services, { signal: task.signal, user: task.user, pollMs: 100 }),
+    client: clusterClient(services, { signal: task.signal, user: task.user, pollMs: 100, sendsSteps: true }),
     task: withSteps(table, services, task),
     changeNetworks: (change) => changePrivateNetworks(services, task, change),
     async removeVolume(params) {

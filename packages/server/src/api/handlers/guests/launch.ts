@@ -176,7 +176,11 @@ export function withSteps(table: HandlerTable, services: Services, parent: TaskC
       const params: Record<string, unknown> = requireValid(method.params, { ...values, node });
       const entry = table.get(method.id);
       if (entry?.kind !== 'task') {
-        await clusterClient(services, { user: task.user, signal }).send(node, method, params);
+        await clusterClient(services, { user: task.user, signal, sendsSteps: true }).send(
+          node,
+          method,
+          params,
+        );
         return;
       }
       const call = callOf(services, task);

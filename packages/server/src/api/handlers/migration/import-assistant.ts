@@ -140,6 +140,9 @@ const environmentOf = (services: Services, task: TaskContext): JobEnvironment =>
   task,
   caller: createCall(services, { user: task.user, remote: 'local', source: task }),
   // Only root may lock a guest. The plan and the request for a revert have checked the user's privileges.
-  guests: guestControl(services, clusterClient(services, { signal: task.signal, pollMs: 250 })),
+  guests: guestControl(
+    services,
+    clusterClient(services, { signal: task.signal, pollMs: 250, sendsSteps: true }),
+  ),
   connect: (source, signal, work) => withSource(services, source, signal, work),
 });
