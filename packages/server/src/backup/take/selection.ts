@@ -55,7 +55,8 @@ export function selectedGuests(
   const isSelected = selectionOf({ vmid, pool, tags, all, exclude });
   const config = readUserConfig(store);
   const guests: SelectedGuest[] = [];
-  for (const id of [...usedVmids(store)].sort((a, b) => a - b)) {
+  const candidates = vmid && pool === undefined ? vmidsIn(vmid) : usedVmids(store);
+  for (const id of [...candidates].sort((a, b) => a - b)) {
     const owner = guestOwner(store, id);
     if (!owner || (node !== undefined && owner.node !== node)) continue;
     // The other site would take a new backup of outdated disks for the present state of the guest.

@@ -166,10 +166,15 @@ export async function reportRunPrune(services: Services, params: ParamsOf<typeof
   const vmids = new Set(
     permittedGuests(services, selectedGuests(services, params), call.user).map(({ vmid }) => vmid),
   );
+  const selected = {
+    ...filter,
+    vmid: vmids.size === 1 ? [...vmids][0] : undefined,
+    isVisible: (vmid: number | undefined) => vmids.has(vmid ?? 0),
+  };
   const marked = remove
-    ? await markedBackups(services.storage, plan.storage, retention, filter, call.signal)
+    ? await markedBackups(services.storage, plan.storage, retention, selected, call.signal)
     : [];
-  const expired = marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0));
+  const expired = marked.filter(isExpired);
   await reportExpired(services, expired, call);
   const run = { to: plan.options['copy-to'], vmids, storage: plan.storage, job: origin.job };
   if (remove) await reportFirstStorage(services, { ...run, retention }, call);
