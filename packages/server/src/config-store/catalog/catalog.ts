@@ -1,5 +1,6 @@
 /** Every kind of document in the config store. */
 
+import { boundedCache } from '../../util/bounded-cache.ts';
 import type { ConfigStore, Doc } from '../store.ts';
 import { accessDocuments } from './access.ts';
 import { backupDocuments } from './backup.ts';
@@ -54,7 +55,16 @@ export interface Identified {
   readonly node: string | undefined;
 }
 
+/** A list of changes asks about each path several times, and a search tries most patterns of the catalog. */
+const identified = boundedCache<string, Identified>(2000);
+
 export function identifyDocument(path: string): Identified {
+  const found = identified.get(path) ?? searchCatalog(path);
+  identified.set(path, found);
+  return found;
+}
+
+function searchCatalog(path: string): Identified {
   const node = /^nodes\/([^/]+)\//.exec(path)?.[1];
   for (const name of names) {
     const kind: DocumentKind = catalog[name];

@@ -123,5 +123,5 @@ const unknownPrivilege = (text: string) =>
   });
 
 function bits(held: ReadonlyMap<Privilege, boolean>): Record<string, 0 | 1> {
-  return Object.fromEntries([...held].sort().map(([priv, propagate]) => [priv, bit(propagate)]));
+  return Object.fromEntries([...held.keys()].sort().map((priv) => [priv, bit(held.get(priv) === true)]));
 }
