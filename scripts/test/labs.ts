@@ -49,6 +49,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
       ...support('lab/docker/'),
     ],
   ],
+  [labs('stack-apparmor'), server('guests/lxc/lxc-config.ts launch/builders/docker.ts')],
   [labs('cluster-update'), server('procedures/updates/')],
   [labs('disk-replacement kernel-trial'), ['test/lab/inside/small-system.ts']],
   [labs('kernel-trial'), ['packaging/kernel-trial/', ...inside('kernel-trial'), ...support('lab/mirror/')]],
