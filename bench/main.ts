@@ -7,6 +7,7 @@ import { Problem, runMain } from '@ryokan/admin/terminal.ts';
 import { cleanUpAfterInterruption } from '../test/support/node/interruption.ts';
 import { backup, backupSideBySide } from './backup/backup.ts';
 import { differentialRestore } from './backup/differential.ts';
+import { fileRestore } from './backup/file-restore.ts';
 import { collectorRole, garbageCollection } from './backup/garbage-collection.ts';
 import { manyBackups } from './backup/many-backups.ts';
 import { manyFiles } from './backup/many-files.ts';
@@ -88,6 +89,7 @@ const benches: Readonly<Record<string, Bench>> = {
   'garbage-collection': garbageCollection,
   'many-backups': manyBackups,
   'many-files': manyFiles,
+  'file-restore': fileRestore,
   s3,
   's3-prune': s3Prune,
   network,

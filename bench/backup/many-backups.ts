@@ -8,10 +8,16 @@ import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verificatio
 import { reclaimable } from '@ryokan/api/methods/storage/reclaim.ts';
 import { defineContainers, writeArchives, writeDeduplicated } from '../lib/backup-collection.ts';
 import { backupsOf, type DataBench, numberFromEnv, roundCount, withDataBench } from '../lib/data-path.ts';
-import { type BenchContext, type Measured, spread } from '../lib/figure.ts';
+import { type BenchContext, type Measured, type RowLabel, spread } from '../lib/figure.ts';
 import { addDatastore } from '../lib/storages.ts';
+import type { RowId } from '../page/rows.ts';
 
 const firstVmid = 1000;
+
+interface Labels {
+  readonly limitMs?: number;
+  readonly row?: RowLabel | undefined;
+}
 
 export function manyBackups(context: BenchContext): Promise<Measured[]> {
   return withDataBench(context, async (bench) => {
@@ -24,16 +30,22 @@ export function manyBackups(context: BenchContext): Promise<Measured[]> {
     await writeDeduplicated(join(await addDatastore(node, folder, 'dedup'), 'dump'), vmids);
     await ends.run('POST', `${node.path}/qemu`, { vmid: 100, memory: 64 });
     const figures: Measured[] = [];
-    const record = async (name: string, work: (round: number) => Promise<unknown>, limitMs?: number) =>
-      figures.push(...(await measure(bench, name, work, limitMs)));
+    const record = async (name: string, work: (round: number) => Promise<unknown>, labels: Labels = {}) =>
+      figures.push(...(await measure(bench, name, work, labels)));
+    const guests = { id: 'large-guests', size: `${vmids.length.toLocaleString('en')} guests` } as const;
+    await record('guest list', () => admin.get('/cluster/resources'), { limitMs: 200, row: guests });
     const retention = { 'prune-backups': 'keep-last=2' };
     for (const storage of ['dedup', 'tar']) {
       const path = `${node.path}/storage/${storage}`;
-      await record(`${storage}: list`, () => admin.get(`${path}/content`), 100);
-      await record(`${storage}: prune preview`, () => admin.get(`${path}/prunebackups`, retention), 200);
-      await record(`${storage}: back up a small VM`, () =>
-        ends.run('POST', `${node.path}/vzdump`, { vmid: 100, storage, 'prune-backups': 'keep-last=1' }),
-      );
+      const row = (id: RowId) =>
+        storage === 'dedup' ? { id, size: `${(3 * vmids.length).toLocaleString('en')} backups` } : undefined;
+      const list = () => admin.get(`${path}/content`);
+      await record(`${storage}: list`, list, { limitMs: 100, row: row('large-listing') });
+      const preview = () => admin.get(`${path}/prunebackups`, retention);
+      await record(`${storage}: prune preview`, preview, { limitMs: 200, row: row('large-preview') });
+      const backUp = () =>
+        ends.run('POST', `${node.path}/vzdump`, { vmid: 100, storage, 'prune-backups': 'keep-last=1' });
+      await record(`${storage}: back up a small VM`, backUp, { row: row('large-backup') });
       await record(`${storage}: remove a backup`, async (round) => {
         const [volid = ''] = await backupsOf(bench, storage, firstVmid + round);
         await ends.run('DELETE', `${path}/content/${encodeURIComponent(volid)}`, {});
@@ -42,8 +54,10 @@ export function manyBackups(context: BenchContext): Promise<Measured[]> {
         ends.run('DELETE', `${path}/prunebackups`, { ...retention, vmid: firstVmid + 50 + round }),
       );
     }
-    await record('protection card', () => admin.get(guestBackupStates.path, { vmid: firstVmid }), 20);
-    await record('reclaim report', () => admin.get(reclaimable.path), 300);
+    await record('protection card', () => admin.get(guestBackupStates.path, { vmid: firstVmid }), {
+      limitMs: 20,
+    });
+    await record('reclaim report', () => admin.get(reclaimable.path), { limitMs: 300 });
     return figures;
   });
 }
@@ -53,7 +67,7 @@ async function measure(
   { node, note }: DataBench,
   name: string,
   work: (round: number) => Promise<unknown>,
-  limitMs: number | undefined,
+  { limitMs, row }: Labels,
 ): Promise<Measured[]> {
   const daemon = await node.daemonPid();
   const samples = { ms: [] as number[], cpuMs: [] as number[], reads: [] as number[] };
@@ -69,7 +83,7 @@ async function measure(
   const ours = spread(samples.ms.slice(1));
   const target = limitMs && { target: { text: `at most ${limitMs} ms`, met: ours.median <= limitMs } };
   return [
-    { name, unit: 'ms', ours, ...target },
+    { name, unit: 'ms', ours, row, ...target },
     { name: '  first call', unit: 'ms', ours: spread(samples.ms.slice(0, 1)) },
     { name: '  CPU time', unit: 'ms', ours: spread(samples.cpuMs.slice(1)) },
     { name: '  read calls', unit: 'calls', ours: spread(samples.reads.slice(1)) },

@@ -48,6 +48,7 @@ export async function stack({ note }: BenchContext): Promise<Measured[]> {
     {
       name: 'launch of a stack until it is healthy / docker compose up --wait',
       ...overhead(ours, raw, maxOverheadMs),
+      row: { id: 'stack', baseline: '`docker compose up --wait`' },
     },
   ];
 }

@@ -39,10 +39,12 @@ export const sections = [
         bench: 'application',
         work: 'Start of nginx from an OCI image, without a network',
       },
+      { id: 'stack', bench: 'stack', work: 'Launch of a stack of three services, until they are healthy' },
       { id: 'firewall', bench: 'network', work: 'TCP throughput between two containers with the firewall' },
     ],
     notes: [
       'The starts exclude the boot of an operating system.',
+      "The stack has nginx, a small program and PostgreSQL, from a registry on the node. Ryokan's time includes creating and booting the guest, while the baseline uses a running engine.",
       'The traffic uses one core. Established connections skip the firewall rules, and the cost of opening one is not measured.',
     ],
   },
@@ -56,6 +58,8 @@ export const sections = [
       { id: 'restore', bench: 'restore', work: 'Restore of a deduplicated VM' },
       { id: 'files-backup', bench: 'many-files', work: 'First deduplicated backup of a stopped container' },
       { id: 'files-restore', bench: 'many-files', work: 'Restore of that container' },
+      { id: 'folder-listing', bench: 'file-restore', work: 'Opening a folder of a container backup' },
+      { id: 'file-restore', bench: 'file-restore', work: 'Restore of one small file from it' },
       { id: 's3-backup', bench: 's3', work: 'Backup of a stopped VM to S3' },
       { id: 's3-restore', bench: 's3', work: 'Restore of a container from S3' },
       { id: 'standby', bench: 'standby', work: 'Update of a standby, with 1 % of its chunks changed' },
@@ -67,6 +71,22 @@ export const sections = [
       'The bucket is an in-memory server behind a proxy that adds 30 ms to each round trip.',
       "The standby's data is incompressible, and its source is a local folder.",
       '[Decision 23](decisions/0023-data-path.md#costs) explains where the time goes.',
+    ],
+  },
+  {
+    title: 'A large installation',
+    rows: [
+      { id: 'large-guests', bench: 'many-backups', work: 'List of all guests' },
+      { id: 'large-listing', bench: 'many-backups', work: 'List of the backups on a storage' },
+      { id: 'large-preview', bench: 'many-backups', work: 'Preview of a prune of that storage' },
+      {
+        id: 'large-backup',
+        bench: 'many-backups',
+        work: 'Backup of a VM without disks to it, with its prune',
+      },
+    ],
+    notes: [
+      'The backups are deduplicated. The first request after they were written fills the index of backups, and is not counted.',
     ],
   },
   {

@@ -10,9 +10,9 @@ export interface Plan {
 }
 
 export const selection: Readonly<Record<string, Plan>> = {
-  'start-up': { seconds: 50 },
-  commands: { seconds: 50 },
-  'first-paint': { seconds: 50 },
+  'start-up': { seconds: 40 },
+  commands: { seconds: 40 },
+  'first-paint': { seconds: 30 },
   idle: { seconds: 100 },
   'vm-start': { seconds: 90 },
   launch: { seconds: 35 },
@@ -23,14 +23,20 @@ export const selection: Readonly<Record<string, Plan>> = {
     peers: ['podman', 'runc'],
     assets: ['test/support/images/application-images.ts'],
   },
-  migration: { seconds: 150 },
-  failover: { seconds: 260 },
+  stack: {
+    seconds: 130,
+    assets: ['test/support/images/application-images.ts', 'test/support/images/docker-image.ts'],
+  },
+  migration: { seconds: 130 },
+  failover: { seconds: 200 },
   standby: { seconds: 150 },
-  backup: { seconds: 300, peers: ['restic', 'borgbackup'] },
+  backup: { seconds: 230, peers: ['restic', 'borgbackup'] },
   restore: { seconds: 120 },
-  s3: { seconds: 170, peers: ['rclone'] },
-  'many-files': { seconds: 170, peers: ['restic'] },
-  transfer: { seconds: 220, peers: ['openssh-server'] },
+  s3: { seconds: 150, peers: ['rclone'] },
+  'many-files': { seconds: 150, peers: ['restic'] },
+  'file-restore': { seconds: 70, peers: ['restic'] },
+  'many-backups': { seconds: 130 },
+  transfer: { seconds: 160, peers: ['openssh-server'] },
   network: { seconds: 80 },
 };
 
