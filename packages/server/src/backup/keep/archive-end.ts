@@ -1,5 +1,5 @@
 /** Detects an archive that has lost its end, without decompressing it. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { compressionOf } from '../../host/archive-compression.ts';
@@ -11,6 +11,7 @@ import { ignoreMissing } from '../../storage/datastore/damage.ts';
 interface Accepted {
   readonly size: number;
   readonly headDigest: string;
+  readonly tailDigest?: string;
 }
 
 type Ending = 'whole' | 'truncated' | 'unknown';
@@ -18,6 +19,8 @@ type Ending = 'whole' | 'truncated' | 'unknown';
 /** The entry describes an earlier state of the file, so it must outlive the file's version. */
 const anyVersion = '';
 const headBytes = 4096;
+/** More than the 10 KiB of zeros with which some programs pad a compressed stream. */
+const tailBytes = 16 * 1024;
 const tarBlockBytes = 512;
 /** Following the blocks of zstd takes one read per block, so it is limited by the size of the archive. */
 const maxWalkedBytes = { routine: 32 * 1024 ** 2, afterShrinking: 2 * 1024 ** 3 };
@@ -36,7 +39,9 @@ export async function isTruncated(
     const present = await describe(file);
     const { size, headDigest } = present;
     const accepted = index?.lookup<Accepted>('size')(name, anyVersion);
-    if (accepted?.size === size && accepted.headDigest === headDigest) return false;
+    // A copy that was interrupted after allocating its whole size differs only in its end.
+    if (accepted?.size === size && accepted.headDigest === headDigest && accepted.tailDigest)
+      return accepted.tailDigest !== present.tailDigest;
     const hasShrunk = size < (accepted?.size ?? (await minLoggedBytes(path)));
     const ending = await endingOf(file, size, maxWalkedBytes[hasShrunk ? 'afterShrinking' : 'routine']);
     const isReplaced = accepted !== undefined && size >= headBytes && accepted.headDigest !== headDigest;
@@ -59,9 +64,17 @@ export async function recordWholeArchive(path: string, name: string, index: Back
 }
 
 async function describe(file: FileHandle): Promise<Accepted> {
-  const head = await readAt(file, 0, headBytes);
-  return { size: (await file.stat()).size, headDigest: createHash('sha256').update(head).digest('base64') };
+  const { size } = await file.stat();
+  const digestOf = async (bytes: Promise<Buffer>) => hash('sha256', await bytes, 'base64');
+  return {
+    size,
+    headDigest: await digestOf(readAt(file, 0, headBytes)),
+    tailDigest: await digestOf(readTail(file, size, tailBytes)),
+  };
 }
+
+const readTail = (file: FileHandle, size: number, length: number): Promise<Buffer> =>
+  readAt(file, Math.max(0, size - length), length);
 
 /** Returns the smallest size that the log's rounded figure allows, or 0. Proxmox VE writes `GB` for GiB. */
 async function minLoggedBytes(path: string): Promise<number> {
@@ -78,12 +91,19 @@ async function minLoggedBytes(path: string): Promise<number> {
 
 async function endingOf(file: FileHandle, size: number, maxBytes: number): Promise<Ending> {
   const compression = await compressionOf(file);
+  const isVma = (await readAt(file, 0, 4)).toString('latin1') === 'VMA\0';
+  // These formats store no long run of zeros.
+  if (
+    (compression !== undefined || isVma) &&
+    (await readTail(file, size, tailBytes)).every((byte) => byte === 0)
+  )
+    return 'truncated';
   if (compression === 'zst') return size <= maxBytes ? zstdEnding(file, size) : 'unknown';
   if (compression !== undefined) return 'unknown';
   // Both tar and VMA consist of whole blocks. Zeros at the end of a tar archive might also be the data of a file.
   if (size % tarBlockBytes !== 0) return 'truncated';
-  if ((await readAt(file, 0, 4)).toString('latin1') === 'VMA\0') return 'unknown';
-  const last = await readAt(file, Math.max(0, size - tarBlockBytes), tarBlockBytes);
+  if (isVma) return 'unknown';
+  const last = await readTail(file, size, tarBlockBytes);
   return last.some((byte) => byte !== 0) ? 'truncated' : 'unknown';
 }
 

@@ -108,6 +108,7 @@ test('keeps the older backup if the newest lacks an index file', async () => {
 test.each([
   ['deleted', (path: string) => rm(path)],
   ['emptied', (path: string) => truncate(path)],
+  ['shortened', async (path: string) => truncate(path, (await stat(path)).size - 2)],
 ])('keeps the older backup if a chunk of the newest was %s, until the next backup', async (_title, lose) => {
   for (const day of [1, 2]) await writeDeduplicated(day);
   await lose(chunkOf(2));
@@ -115,6 +116,30 @@ test.each([
   await writeDeduplicated(3);
   expect(await prune()).toEqual({ remaining: 1, warnings: [] });
 });
+
+test('counts a backup whose chunks were copied without their times', async () => {
+  for (const day of [1, 2]) await writeDeduplicated(day);
+  await writeFile(chunkOf(2), await readFile(chunkOf(2)));
+  expect(await prune()).toEqual({ remaining: 1, warnings: [] });
+});
+
+test.each([
+  ['tar.zst', 'was accepted before', 1_500_000],
+  ['tar', 'was accepted before', 1_500_000],
+  ['tar.gz', 'is new to the node', 1_500_000],
+  ['tar.zst', 'is new to the node', 40_000_000],
+])(
+  'keeps the older backup if the newest %s %s, and zeros have replaced its end',
+  async (extension, state, bytes) => {
+    await writeArchive(1, extension);
+    const newest = await writeArchive(2, extension, bytes);
+    if (state === 'was accepted before') expect(await previews()).toEqual([1, 1]);
+    const { size } = await stat(newest);
+    // An interrupted copy leaves such a file if it has allocated the whole size first.
+    for (const length of [1024 ** 2, size]) await truncate(newest, length);
+    expect(await prune()).toEqual(keptWith('the end of the archive is missing'));
+  },
+);
 
 test('skips a guest whose newest backup cannot be checked, without calling it incomplete', async () => {
   await writeDeduplicated(1);

@@ -1,4 +1,4 @@
-/** Confirms that a backup still has all of its data, before older ones are removed in its favor. Reads no guest data. */
+/** Confirms that a backup still has all of its data, before older ones are removed in its favor. Reads little guest data. */
 import { stat } from 'node:fs/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';

@@ -63,19 +63,22 @@ const kindOf = (blob: Buffer): Kind | undefined =>
 
 export const isEncryptedBlob = (blob: Buffer): boolean => /sealed/i.test(kindOf(blob) ?? '');
 
+const contentStart = (blob: Buffer): number => headerSize + (isEncryptedBlob(blob) ? ivSize + tagSize : 0);
+
+/** Checks the header and the CRC, which needs no key. */
+export const isIntactBlob = async (blob: Buffer): Promise<boolean> =>
+  kindOf(blob) !== undefined &&
+  blob.length >= contentStart(blob) &&
+  (await crc32OnThread(blob.subarray(contentStart(blob)))) === blob.readUInt32LE(8);
+
 /**
  * Decodes a blob. Rejects with 'failed' if the blob is corrupt, and with 'unsupported' if it is encrypted and
  * the key is missing or wrong. The content is written to `memory` if it fits. The result can point into
  * `blob` only if `memory` is omitted.
  */
 export async function decodeBlob(blob: Buffer, key?: DataKey, memory?: Buffer): Promise<Buffer> {
-  const kind = kindOf(blob);
-  if (kind === undefined || blob.length < headerSize) throw corruptBlobError();
-  const sealed = isEncryptedBlob(blob);
-  const begin = sealed ? headerSize + ivSize + tagSize : headerSize;
-  const content = blob.subarray(begin);
-  if (blob.length < begin || (await crc32OnThread(content)) !== blob.readUInt32LE(8))
-    throw corruptBlobError();
+  if (!(await isIntactBlob(blob))) throw corruptBlobError();
+  const [kind, content] = [kindOf(blob), blob.subarray(contentStart(blob))];
   if (kind === 'plain') return memory ? copyInto(content, memory) : content;
   if (kind === 'sealed') return decryptBlob(blob, key, memory);
   if (kind === 'packed') return unpack(content, memory);

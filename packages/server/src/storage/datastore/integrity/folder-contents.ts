@@ -2,8 +2,9 @@
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
-import { minBlobBytes } from '../blob.ts';
+import { isIntactBlob, minBlobBytes } from '../blob.ts';
 import { canOpen } from '../chunk-files.ts';
+import { isStamped } from '../chunk-stamp.ts';
 import { ChunkStore } from '../chunk-store.ts';
 import { ignoreMissing, unlessDamaged } from '../damage.ts';
 import { DigestSet } from '../digest-set.ts';
@@ -14,7 +15,7 @@ import type { CheckedStore } from './lost-data.ts';
 const concurrency = 4;
 const lookupConcurrency = 16;
 
-/** Implements `StoredBackup.findGoneChunk`. */
+/** Implements `StoredBackup.findGoneChunk`. Only a chunk without a stamp is read, because it may have been cut off. */
 export async function findGoneChunk(
   store: ChunkStore,
   digests: readonly string[],
@@ -28,9 +29,10 @@ export async function findGoneChunk(
     const path = owner.path(digest);
     // On a share, `stat` alone may answer from the cache.
     const file = isLocal || (await canOpen(path)) ? await stat(path).catch(ignoreMissing) : undefined;
+    if (file && isStamped(file)) return;
     // `blob` also finds a chunk that garbage collection has moved aside.
-    const size = file?.size ?? (await store.blob(digest).catch(unlessDamaged))?.length ?? 0;
-    if (size <= minBlobBytes) gone = digest;
+    const blob = await store.blob(digest).catch(unlessDamaged);
+    if (!blob || blob.length <= minBlobBytes || !(await isIntactBlob(blob))) gone = digest;
   });
   return gone;
 }
