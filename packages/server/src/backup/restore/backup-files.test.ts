@@ -25,3 +25,14 @@ test.each([false, true])('adds the warning about a file system to the archive (t
   const { stdout } = await run(sevenZip(), ['x', '-so', '-r', join(spool, saved.file), 'RYOKAN-WARNING.txt']);
   expect(stdout).toBe(`${warning}\n`);
 });
+
+test('refuses a path that two files are listed under, instead of returning the wrong one', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const backup = 'vzdump-qemu-100-2026_12_01-01_00_00.vma';
+  const file = { name: 'a_b', type: 'file', size: 6 } as const;
+  vi.spyOn(strategyFor(backup).files, 'list').mockResolvedValue([file, file]);
+  const location = { backup, place: 'drive-scsi0/1/a_b', signal: new AbortController().signal };
+  await expect(saveBackupPath({ run: tmpdir(), spool: tmpdir() }, location, false)).rejects.toThrow(
+    'Download their folder',
+  );
+});

@@ -32,8 +32,14 @@ export async function saveBackupPath(
   asTar: boolean,
 ): Promise<{ readonly file: string; readonly fileName: string; readonly warning: Text | undefined }> {
   const entries = await listBackupPath(folders, { backup, place: parentOf(place), signal });
-  const entry = entries.find(({ name }) => name === basename(place));
+  const [entry, namesake] = entries.filter(({ name }) => name === basename(place));
   if (!entry || entry.type === 'disk' || entry.type === 'other') throw noSuchFile(place);
+  // 7-Zip lists a line break as `_`, so the path might select the other file.
+  if (namesake)
+    throw new RyokanError(
+      'unsupported',
+      msg`[backup.fileAmbiguous] several files are listed as '${displayName(place)}', because a name contains a line break. Download their folder instead`,
+    );
   if (entry.isUnreadable)
     throw new RyokanError(
       'unsupported',

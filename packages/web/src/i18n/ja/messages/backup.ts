@@ -128,6 +128,8 @@ export const backup = {
   'backup.endedEarly': '起動が完了する前にゲストが自動的に終了しました。',
   'backup.everythingExcluded':
     'すべてのファイルが除外されているため、CT {0} はバックアップされませんでした。「exclude-path」と .pxarexclude ファイルを確認してください。',
+  'backup.fileAmbiguous':
+    '名前に改行を含むファイルがあるため、複数のファイルが「{0}」と表示されています。フォルダごとダウンロードしてください。',
   'backup.fileIncomplete':
     '「{0}」は {1} バイトありますが、バックアップから読み取れたのは {2} バイトです。フォルダごとダウンロードするか、ディスク全体をリストアしてください。',
   'backup.fileNeedsGuest':
