@@ -13,6 +13,7 @@ import type { LockedGuest } from '../../guests/guest.ts';
 import type { Datastore, NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
 import type { CompressedFile } from './compress.ts';
 import type { FolderArchive } from './files/folder-archive.ts';
@@ -30,6 +31,8 @@ export interface BackupStrategy {
   readonly restorer: BackupRestorer;
   readonly bootTester: BootTester;
   readonly files: FileBrowser;
+  /** Reads the decompressed content of an archive. Rejects if a part of it is damaged or missing. */
+  readonly readToEnd: (bytes: ByteReader) => Promise<void>;
   /**
    * Compares the guest's volumes with the backup, and creates the volumes that it lacks. Overwrites nothing, so that a
    * failure leaves the guest usable.

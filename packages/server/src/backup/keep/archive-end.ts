@@ -1,80 +1,82 @@
-/** Detects an archive that has lost its end, without decompressing it. */
-import { hash } from 'node:crypto';
-import { type FileHandle, open, readFile } from 'node:fs/promises';
+/**
+ * Finds out whether an archive is whole. A removal relies only on an archive that this node has written or read in its
+ * present state. Previews cannot wait for that, so they use the size and the format as hints.
+ */
+import type { Stats } from 'node:fs';
+import { type FileHandle, open, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { compressionOf } from '../../host/archive-compression.ts';
+import { errorCode } from '../../host/files.ts';
 import type { BackupIndex } from '../../storage/backup-index/backup-index.ts';
 import { backupLogOf } from '../../storage/core/backup-log.ts';
 import { ignoreMissing } from '../../storage/datastore/damage.ts';
+import { withDecompressed } from '../core/decompress.ts';
+import { strategyFor } from '../strategies.ts';
 
-/** An archive as this node last accepted it. */
-interface Accepted {
+/** An archive as this node has last written or read it. */
+interface Verdict {
   readonly size: number;
-  readonly headDigest: string;
-  readonly tailDigest?: string;
+  readonly mtimeMs: number;
+  readonly isWhole: boolean;
+}
+
+export interface Archive {
+  readonly path: string;
+  /** Its volume name. */
+  readonly name: string;
+  readonly index: BackupIndex | undefined;
 }
 
 type Ending = 'whole' | 'truncated' | 'unknown';
 
-/** The entry describes an earlier state of the file, so it must outlive the file's version. */
+/** The entry may describe an earlier state of the file, so it must outlive the file's version. */
 const anyVersion = '';
 const headBytes = 4096;
-/** More than the 10 KiB of zeros with which some programs pad a compressed stream. */
-const tailBytes = 16 * 1024;
+/** A tar archive ends with 1 KiB of zeros, and with up to 128 KiB more to fill its last record. */
+const maxZeroBytes = 132 * 1024;
 const tarBlockBytes = 512;
 /** Following the blocks of zstd takes one read per block, so it is limited by the size of the archive. */
-const maxWalkedBytes = { routine: 32 * 1024 ** 2, afterShrinking: 2 * 1024 ** 3 };
+const maxWalkedBytes = 32 * 1024 ** 2;
 
-/**
- * Returns true if the archive ends prematurely, or if it is smaller than its log or the index says and nothing shows
- * that another archive has replaced it. Otherwise records its size. `name` is its volume name.
- */
-export async function isTruncated(
-  path: string,
-  name: string,
-  index: BackupIndex | undefined,
-): Promise<boolean> {
-  const file = await open(path, 'r');
-  try {
-    const present = await describe(file);
-    const { size, headDigest } = present;
-    const accepted = index?.lookup<Accepted>('size')(name, anyVersion);
-    // A copy that was interrupted after allocating its whole size differs only in its end.
-    if (accepted?.size === size && accepted.headDigest === headDigest && accepted.tailDigest)
-      return accepted.tailDigest !== present.tailDigest;
-    const hasShrunk = size < (accepted?.size ?? (await minLoggedBytes(path)));
-    const ending = await endingOf(file, size, maxWalkedBytes[hasShrunk ? 'afterShrinking' : 'routine']);
-    const isReplaced = accepted !== undefined && size >= headBytes && accepted.headDigest !== headDigest;
-    if (ending === 'truncated' || (ending === 'unknown' && hasShrunk && !isReplaced)) return true;
-    index?.record('size', name, anyVersion, present);
-    return false;
-  } finally {
-    await file.close();
-  }
+const lastVerdict = ({ name, index }: Archive) => index?.lookup<Verdict>('size')(name, anyVersion);
+const describes = (verdict: Verdict, { size, mtimeMs }: Stats) =>
+  verdict.size === size && verdict.mtimeMs === mtimeMs;
+const record = ({ name, index }: Archive, { size, mtimeMs }: Stats, isWhole: boolean) =>
+  index?.record('size', name, anyVersion, { size, mtimeMs, isWhole } satisfies Verdict);
+
+/** Saves the first prune from reading an archive that has just been written. */
+export async function recordWholeArchive(archive: Archive): Promise<void> {
+  record(archive, await stat(archive.path), true);
 }
 
-/** Records the exact size of an archive that has just been written, because its log only has a rounded one. */
-export async function recordWholeArchive(path: string, name: string, index: BackupIndex): Promise<void> {
-  const file = await open(path, 'r');
-  try {
-    index.record('size', name, anyVersion, await describe(file));
-  } finally {
-    await file.close();
-  }
+/** Reads the archive completely, unless it is known to be whole. Rejects if it cannot be read. */
+export async function confirmWhole(archive: Archive, signal?: AbortSignal): Promise<boolean> {
+  await using file = await open(archive.path, 'r');
+  const [before, last] = [await file.stat(), lastVerdict(archive)];
+  if (last?.isWhole && describes(last, before)) return true;
+  if ((await endingOf(file, before.size)) === 'truncated') return false;
+  const isWhole = await withDecompressed(archive.path, signal, strategyFor(archive.name).readToEnd).then(
+    () => true,
+    (error: unknown) => {
+      signal?.throwIfAborted();
+      if (errorCode(error) && !(error instanceof RyokanError)) throw error;
+      return false;
+    },
+  );
+  record(archive, before, isWhole);
+  return isWhole;
 }
 
-async function describe(file: FileHandle): Promise<Accepted> {
-  const { size } = await file.stat();
-  const digestOf = async (bytes: Promise<Buffer>) => hash('sha256', await bytes, 'base64');
-  return {
-    size,
-    headDigest: await digestOf(readAt(file, 0, headBytes)),
-    tailDigest: await digestOf(readTail(file, size, tailBytes)),
-  };
+/** Returns true if the archive is known to be damaged, ends prematurely, or is smaller than it was. Reads little of it. */
+export async function seemsTruncated(archive: Archive): Promise<boolean> {
+  await using file = await open(archive.path, 'r');
+  const [present, last] = [await file.stat(), lastVerdict(archive)];
+  if (last && describes(last, present)) return !last.isWhole;
+  const ending = await endingOf(file, present.size);
+  if (ending !== 'unknown') return ending === 'truncated';
+  return present.size < (last?.isWhole ? last.size : await minLoggedBytes(archive.path));
 }
-
-const readTail = (file: FileHandle, size: number, length: number): Promise<Buffer> =>
-  readAt(file, Math.max(0, size - length), length);
 
 /** Returns the smallest size that the log's rounded figure allows, or 0. Proxmox VE writes `GB` for GiB. */
 async function minLoggedBytes(path: string): Promise<number> {
@@ -89,22 +91,16 @@ async function minLoggedBytes(path: string): Promise<number> {
   return (Number(`${whole}.${decimals}`) - 10 ** -decimals.length) * 1024 ** ('KMGT'.indexOf(prefix) + 1);
 }
 
-async function endingOf(file: FileHandle, size: number, maxBytes: number): Promise<Ending> {
+async function endingOf(file: FileHandle, size: number): Promise<Ending> {
   const compression = await compressionOf(file);
-  const isVma = (await readAt(file, 0, 4)).toString('latin1') === 'VMA\0';
-  // These formats store no long run of zeros.
-  if (
-    (compression !== undefined || isVma) &&
-    (await readTail(file, size, tailBytes)).every((byte) => byte === 0)
-  )
-    return 'truncated';
-  if (compression === 'zst') return size <= maxBytes ? zstdEnding(file, size) : 'unknown';
+  // A copy that was interrupted after allocating its whole size ends in zeros, which plain tar cannot tell from data.
+  if (isZero(await readTail(file, size, maxZeroBytes + 1))) return 'truncated';
+  if (compression === 'zst') return size <= maxWalkedBytes ? zstdEnding(file, size) : 'unknown';
   if (compression !== undefined) return 'unknown';
   // Both tar and VMA consist of whole blocks. Zeros at the end of a tar archive might also be the data of a file.
   if (size % tarBlockBytes !== 0) return 'truncated';
-  if (isVma) return 'unknown';
-  const last = await readTail(file, size, tarBlockBytes);
-  return last.some((byte) => byte !== 0) ? 'truncated' : 'unknown';
+  if ((await readAt(file, 0, 4)).toString('latin1') === 'VMA\0') return 'unknown';
+  return isZero(await readTail(file, size, tarBlockBytes)) ? 'unknown' : 'truncated';
 }
 
 /** Follows the headers of frames and blocks (RFC 8878, section 3.1). */
@@ -148,3 +144,8 @@ async function readAt(file: FileHandle, position: number, length: number): Promi
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, position);
   return buffer.subarray(0, bytesRead);
 }
+
+const readTail = (file: FileHandle, size: number, length: number): Promise<Buffer> =>
+  readAt(file, Math.max(0, size - length), length);
+
+const isZero = (bytes: Buffer): boolean => bytes.equals(Buffer.alloc(bytes.length));

@@ -20,8 +20,9 @@ import { addChunk } from '../../storage/datastore/datastore.ts';
 import { DynamicIndex, sha256 } from '../../storage/datastore/index-file.ts';
 import { backupsCheck } from '../check/health/backups.ts';
 import { updateBackupState } from '../core/guest-state.ts';
+import { backupStrategies } from '../strategies.ts';
 import { BackupInventory } from './backup-inventory.ts';
-import { latestIncomplete, latestUnchanged } from './completeness.ts';
+import { findLack, latestIncomplete, latestUnchanged } from './completeness.ts';
 import { markedBackups, pruneBackups } from './prune.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
@@ -94,6 +95,12 @@ async function prune() {
   return { remaining: (await listed()).length, warnings };
 }
 
+/** Checks the newest backup as a prune would. */
+async function confirm() {
+  const { volid = '', version } = (await listed()).at(-1) ?? {};
+  return findLack(bed.services.storage, { volid, version }, 'chunks');
+}
+
 const keptWith = (text: string) => ({ remaining: 2, warnings: [expect.stringContaining(text)] });
 
 test('keeps the older backup if the newest lacks an index file', async () => {
@@ -127,19 +134,42 @@ test.each([
   ['tar.zst', 'was accepted before', 1_500_000],
   ['tar', 'was accepted before', 1_500_000],
   ['tar.gz', 'is new to the node', 1_500_000],
+  ['tar', 'is new to the node', 1_500_000],
   ['tar.zst', 'is new to the node', 40_000_000],
 ])(
   'keeps the older backup if the newest %s %s, and zeros have replaced its end',
   async (extension, state, bytes) => {
     await writeArchive(1, extension);
     const newest = await writeArchive(2, extension, bytes);
-    if (state === 'was accepted before') expect(await previews()).toEqual([1, 1]);
+    if (state === 'was accepted before') expect(await confirm()).toBeUndefined();
     const { size } = await stat(newest);
     // An interrupted copy leaves such a file if it has allocated the whole size first.
     for (const length of [1024 ** 2, size]) await truncate(newest, length);
     expect(await prune()).toEqual(keptWith('the end of the archive is missing'));
   },
 );
+
+test.each(['tar.gz', 'tar.lzo', 'tar'])(
+  'keeps the older backup while a %s archive is still being copied, and removes it afterwards',
+  async (extension) => {
+    await writeArchive(1, extension);
+    const newest = await writeArchive(2, extension);
+    const content = await readFile(newest);
+    await truncate(newest, 1024 ** 2);
+    await previews();
+    expect(await prune()).toEqual(keptWith('the end of the archive is missing'));
+    await writeFile(newest, content);
+    expect(await prune()).toEqual({ remaining: 1, warnings: [] });
+  },
+);
+
+test('does not read an archive again that it has confirmed', async () => {
+  await writeArchive(1, 'tar.gz');
+  await confirm();
+  const read = vi.spyOn(backupStrategies.lxc, 'readToEnd');
+  onTestFinished(() => read.mockRestore());
+  expect([await confirm(), read.mock.calls.length]).toEqual([undefined, 0]);
+});
 
 test('skips a guest whose newest backup cannot be checked, without calling it incomplete', async () => {
   await writeDeduplicated(1);
@@ -158,7 +188,7 @@ test.each([
 ])('keeps the older backup if the newest %s is shorter than %s says', async (extension, source) => {
   await writeArchive(1, extension);
   const newest = await writeArchive(2, extension);
-  if (source === 'the index') expect(await previews()).toEqual([1, 1]);
+  if (source === 'the index') expect(await confirm()).toBeUndefined();
   if (source === 'its log') await writeLog(newest);
   await truncate(newest, 1024 ** 2);
   expect(await previews()).toEqual([0, 0]);

@@ -1,4 +1,4 @@
-/** Confirms that a backup still has all of its data, before older ones are removed in its favor. Reads little guest data. */
+/** Confirms that a backup still has all of its data, before older ones are removed in its favor. */
 import { stat } from 'node:fs/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -11,12 +11,12 @@ import { assertIntactIndex, uniqueDigests } from '../../storage/datastore/index-
 import { findLoss } from '../../storage/datastore/integrity/lost-data.ts';
 import { TimeSlices } from '../../util/time-slices.ts';
 import { withStoredBackup } from '../core/source.ts';
-import { isTruncated } from './archive-end.ts';
+import { confirmWhole, seemsTruncated } from './archive-end.ts';
 import { type IndexedStorages, type ListedVersion, versionOf } from './backup-facts.ts';
 import type { GuestMarks, MarkedBackup } from './guest-marks.ts';
 
 /**
- * `chunks` must precede a removal. `files` omits the chunks, except one that an earlier check found missing, for the preview
+ * `chunks` must precede a removal, and reads an archive that is new to this node. `files` omits the chunks, except one that an earlier check found missing, for the preview
  * of one guest. `changed-files` also skips a backup that has passed before and is unchanged, for reports on a whole storage.
  */
 export type Depth = 'chunks' | 'files' | 'changed-files';
@@ -34,6 +34,7 @@ export async function findLack(
   storages: IndexedStorages,
   backup: ListedVersion,
   depth: Depth,
+  signal?: AbortSignal,
 ): Promise<AnyText | undefined> {
   const { volid } = backup;
   const { storage, name } = parseVolumeId(volid);
@@ -44,11 +45,15 @@ export async function findLack(
   const folder = driver?.capabilities.localPath ? driver.path(name) : undefined;
   // A file or chunk of a deduplicated backup can come back without a change to any version.
   const isReusable = known && depth === 'changed-files' && (isArchive || known.loss === undefined);
+  const isCutOff = async () => {
+    const archive = { path: await storages.path(volid), name, index };
+    return depth === 'chunks' ? !(await confirmWhole(archive, signal)) : seemsTruncated(archive);
+  };
   const check =
     isReusable && (await hasSameFiles(folder, known))
       ? known
       : isArchive
-        ? { loss: (await isTruncated(await storages.path(volid), name, index)) ? name : undefined }
+        ? { loss: (await isCutOff()) ? name : undefined }
         : await checkDeduplicated(storages, volid, { depth, folder, earlierLoss: known?.loss });
   if (check !== known && JSON.stringify(check) !== JSON.stringify(known))
     index?.record('check', name, backup.version, check);

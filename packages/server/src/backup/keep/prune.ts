@@ -143,7 +143,7 @@ async function listAndMark(
     // A deduplicated backup confirms its chunks when it finishes.
     const isNew = filter.cause?.kind === 'backup' && volid === filter.sameGuestAs && isDeduplicated(volid);
     if (isNew || upcoming.has(volid)) return undefined;
-    return findLack(storages, backup, rereads ? 'chunks' : previewDepth);
+    return findLack(storages, backup, rereads ? 'chunks' : previewDepth, signal);
   };
   const revised = new Map<string, MarkedBackup>();
   await mapConcurrent(markers.length, maxConcurrentChecks, async (index) => {

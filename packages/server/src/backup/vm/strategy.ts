@@ -9,6 +9,7 @@ import { prepareVmDifferential } from './differential/prepare.ts';
 import { vmRestorer } from './restore-vm.ts';
 import { stopLiveRestore, stopLiveRestoreUndo } from './stop-live-restore.ts';
 import { vmFiles } from './vm-files.ts';
+import { readVmaHeader, readVmaPieces } from './vma/reader.ts';
 import { vmWriter } from './writer.ts';
 
 export const vmStrategy: BackupStrategy = {
@@ -19,6 +20,9 @@ export const vmStrategy: BackupStrategy = {
   prepareDifferential: prepareVmDifferential,
   bootTester: vmBootTester,
   files: vmFiles,
+  async readToEnd(bytes) {
+    for await (const _piece of readVmaPieces(bytes, await readVmaHeader(bytes)));
+  },
   registerUndos(undos, services, logFor) {
     undos.onLocal(stopFleecingUndo, (args) => {
       const vmid = Number(args.vmid);

@@ -68,8 +68,8 @@ export async function writeArchive(
   task.log(msg`[backup.archiveSize] archive file size: ${readableSize(size)}`);
   const volid = await storages.adopt(storage, 'backup', basename(path), staged, task);
   const index = storages.backupIndex?.(storage);
-  // Without the record, retention relies on the log.
-  if (index) await recordWholeArchive(path, parseVolumeId(volid).name, index).catch(() => {});
+  // Without the record, retention reads the archive.
+  if (index) await recordWholeArchive({ path, name: parseVolumeId(volid).name, index }).catch(() => {});
   return volid;
 }
 
