@@ -1,5 +1,6 @@
 /** Tests the replacement for vitest that runs inside lab guests, bundled the same way as for a lab. */
 import { spawnSync } from 'node:child_process';
+import { globSync } from 'node:fs';
 import { buildSync } from 'esbuild';
 import { expect, test } from 'vitest';
 import { inProject, projectRoot } from '../checkout.ts';
@@ -42,4 +43,19 @@ test('fails if one of the selectors matches no test', () => {
 
 test('fails if all selected tests are skipped', () => {
   expect(runWith('shrinks').status).toBe(1);
+});
+
+test('has every function that the tests in lab guests import', { timeout: 120_000 }, () => {
+  const { errors } = buildSync({
+    entryPoints: globSync(inProject('test/lab/inside/*.test.ts')),
+    alias: { vitest: inProject('test/lab/inside/small-runner.ts') },
+    bundle: true,
+    splitting: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+    outdir: 'unused',
+    write: false,
+  });
+  expect(errors).toEqual([]);
 });

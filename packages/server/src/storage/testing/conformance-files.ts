@@ -2,7 +2,8 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileContent, fileContents } from '@ryokan/api/schema/volume-id.ts';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { retryWhile } from '../../util/wait-until.ts';
 import { type Bench, expectErrorCode, fileNames, MiB } from './conformance-bench.ts';
 
 /** `getBench` returns the storage for the current test. */
@@ -121,9 +122,10 @@ export function fileChecks(getBench: () => Bench): void {
           protected: true,
         });
         // A file has no version in the first moments after a change.
-        await vi.waitFor(
+        await retryWhile(
+          () => true,
           async () => expect(await bench.driver.list({ content })).toEqual([await bench.driver.info(volume)]),
-          10_000,
+          { intervalMs: 50, timeoutMs: 10_000 },
         );
         await expectErrorCode('state', bench.driver.remove(volume));
         await bench.driver.setAttributes(volume, { protected: false });
