@@ -4,6 +4,7 @@
  */
 
 import { statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { type QemuConfig, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -22,15 +23,17 @@ import { mappedUsb } from './host-devices.ts';
 
 /** QEMU tries to open a new USB device three times, two seconds apart, and then gives up on it. */
 const checkIntervalMs = 1000;
+/** The kernel's numbering of the files in /dev/bus/usb. */
+const [usbMajor, devicesPerBus] = [189, 128];
 
 /** Returns a function that stops watching. */
 export function watchDeviceAccess(services: GuestServices): () => void {
   let last = '';
   const check = async () => {
-    const now = deviceFilesState();
-    if (now === last) return;
+    const [before, now] = [last, deviceFilesState()];
+    if (now === before) return;
     last = now;
-    for (const vmid of runningVms(services.paths)) await restoreAccess(services, vmid);
+    for (const vmid of runningVms(services.paths)) await restoreAccess(services, vmid, before);
   };
   return every('device access', checkIntervalMs, check).stop;
 }
@@ -47,12 +50,24 @@ export function deviceFilesState(dev = '/dev'): string {
     .join('\n');
 }
 
-async function restoreAccess(services: GuestServices, vmid: number): Promise<void> {
+/**
+ * Makes udev announce a USB device again, unless `before`, a result of `deviceFilesState`, already had its file. If QEMU has
+ * tried the device before the file was in its confinement, libusb takes it for unplugged until such an announcement.
+ */
+export async function announceIfNew(path: string, before: string, sys = '/sys'): Promise<void> {
+  const [, bus, number] = /\/bus\/usb\/(\d+)\/(\d+)$/.exec(path) ?? [];
+  if (bus === undefined || before.includes(`${path} ${statSync(path).ino} `)) return;
+  const minor = (Number(bus) - 1) * devicesPerBus + Number(number) - 1;
+  await writeFile(join(sys, `dev/char/${usbMajor}:${minor}/uevent`), 'add');
+}
+
+async function restoreAccess(services: GuestServices, vmid: number, before: string): Promise<void> {
   try {
     const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
     const devices = connectedDevices(services, readQemuConfig(properties).config);
     for (const [, path] of devices) grantAccessTo(guestAccount().uid)(path);
     await allowQemu(services.paths, vmid, devices);
+    for (const [, path] of devices) await announceIfNew(path, before);
   } catch (error) {
     services.log.warn({ vmid, reason: messageOf(error) }, 'access to a device could not be restored');
   }
