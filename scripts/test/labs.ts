@@ -39,6 +39,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     labs('kvm-machine'),
     server('host/hardware/ guests/lxc/cgroup.ts guests/lxc/features.ts storage/drivers/rbd-mappings.ts'),
   ],
+  [labs('kvm-machine'), server('guests/qemu/resources/device-watch.ts')],
   [labs('kvm-machine'), ['packaging/ryokan-guests.service', ...support('lab/kvm/')]],
   [
     labs('container-docker'),

@@ -1,10 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { requireQemuConfig } from '../config.ts';
 import { type GrantAccess, grantPortAccess, grantRenderAccess, grantUsbAccess } from './device-ownership.ts';
-import { deviceFilesState, grantConnectedDevices } from './device-watch.ts';
+import { announceIfNew, deviceFilesState, grantConnectedDevices } from './device-watch.ts';
 import type { VmStartContext } from './start-context.ts';
 
 let folder: string;
@@ -81,6 +81,17 @@ describe('devices of a running VM', () => {
     const before = deviceFilesState(join(folder, 'dev'));
     addDeviceFile('bus/usb/001', '007');
     expect(deviceFilesState(join(folder, 'dev'))).not.toBe(before);
+  });
+
+  test('has udev announce a USB device once, when its file is new', async () => {
+    const [path, uevent] = [join(folder, 'dev/bus/usb/002/012'), join(folder, 'dev/char/189:139/uevent')];
+    addDeviceFile('char/189:139', 'uevent');
+    const before = deviceFilesState(join(folder, 'dev'));
+    addDeviceFile('bus/usb/002', '012');
+    await announceIfNew(path, deviceFilesState(join(folder, 'dev')), folder);
+    expect(readFileSync(uevent, 'utf8')).toBe('');
+    await announceIfNew(path, before, folder);
+    expect(readFileSync(uevent, 'utf8')).toBe('add');
   });
 
   test('grants the connected USB devices although another one is unplugged', () => {
