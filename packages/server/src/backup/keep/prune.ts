@@ -13,7 +13,7 @@ import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { versionOf } from './backup-facts.ts';
-import { confirmedMarks, findLack } from './completeness.ts';
+import { confirmedMarks, findLack, latestUnchanged } from './completeness.ts';
 import {
   type GuestMarks,
   type MarkedBackup,
@@ -137,13 +137,16 @@ async function listAndMark(
       );
     });
   }
-  const previewDepth = vmid === undefined ? 'changed-files' : 'files';
+  const depth = rereads ? 'chunks' : vmid === undefined ? 'changed-files' : 'files';
+  const expiringBackups = listed.filter((volume) => expiring.has(volume.vmid));
+  const unchanged =
+    depth === 'changed-files' ? await latestUnchanged(storages, storage, expiringBackups) : undefined;
   const check = async (backup: MarkedBackup) => {
     const { volid } = backup;
     // A deduplicated backup confirms its chunks when it finishes.
     const isNew = filter.cause?.kind === 'backup' && volid === filter.sameGuestAs && isDeduplicated(volid);
-    if (isNew || upcoming.has(volid)) return undefined;
-    return findLack(storages, backup, rereads ? 'chunks' : previewDepth, signal);
+    if (isNew || upcoming.has(volid) || unchanged?.has(volid)) return undefined;
+    return findLack(storages, backup, depth, signal);
   };
   const revised = new Map<string, MarkedBackup>();
   await mapConcurrent(markers.length, maxConcurrentChecks, async (index) => {
