@@ -23,7 +23,7 @@ interface Verdict {
 
 export interface Archive {
   readonly path: string;
-  /** Its volume name. */
+  /** The volume name of the archive. */
   readonly name: string;
   readonly index: BackupIndex | undefined;
 }
@@ -93,7 +93,7 @@ async function minLoggedBytes(path: string): Promise<number> {
 
 async function endingOf(file: FileHandle, size: number): Promise<Ending> {
   const compression = await compressionOf(file);
-  // A copy that was interrupted after allocating its whole size ends in zeros, which plain tar cannot tell from data.
+  // An interrupted, preallocated copy ends in zeros. A tar reader would accept them as file data and an end marker.
   if (isZero(await readTail(file, size, maxZeroBytes + 1))) return 'truncated';
   if (compression === 'zst') return size <= maxWalkedBytes ? zstdEnding(file, size) : 'unknown';
   if (compression !== undefined) return 'unknown';

@@ -52,7 +52,7 @@ export function deviceFilesState(dev = '/dev'): string {
 
 /**
  * Makes udev announce a USB device again, unless `before`, a result of `deviceFilesState`, already had its file. If QEMU has
- * tried the device before the file was in its confinement, libusb takes it for unplugged until such an announcement.
+ * tried the device before the file was in its confinement, libusb treats it as unplugged until it is announced again.
  */
 export async function announceIfNew(path: string, before: string, sys = '/sys'): Promise<void> {
   const [, bus, number] = /\/bus\/usb\/(\d+)\/(\d+)$/.exec(path) ?? [];
