@@ -9,6 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { compressionOf } from '../../host/archive-compression.ts';
 import { errorCode } from '../../host/files.ts';
 import type { BackupIndex } from '../../storage/backup-index/backup-index.ts';
+import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 import { backupLogOf } from '../../storage/core/backup-log.ts';
 import { ignoreMissing } from '../../storage/datastore/damage.ts';
 import { withDecompressed } from '../core/decompress.ts';
@@ -94,13 +95,13 @@ async function minLoggedBytes(path: string): Promise<number> {
 async function endingOf(file: FileHandle, size: number): Promise<Ending> {
   const compression = await compressionOf(file);
   // An interrupted, preallocated copy ends in zeros. A tar reader would accept them as file data and an end marker.
-  if (isZero(await readTail(file, size, maxZeroBytes + 1))) return 'truncated';
+  if (isAllZeros(await readTail(file, size, maxZeroBytes + 1))) return 'truncated';
   if (compression === 'zst') return size <= maxWalkedBytes ? zstdEnding(file, size) : 'unknown';
   if (compression !== undefined) return 'unknown';
   // Both tar and VMA consist of whole blocks. Zeros at the end of a tar archive might also be the data of a file.
   if (size % tarBlockBytes !== 0) return 'truncated';
   if ((await readAt(file, 0, 4)).toString('latin1') === 'VMA\0') return 'unknown';
-  return isZero(await readTail(file, size, tarBlockBytes)) ? 'unknown' : 'truncated';
+  return isAllZeros(await readTail(file, size, tarBlockBytes)) ? 'unknown' : 'truncated';
 }
 
 /** Follows the headers of frames and blocks (RFC 8878, section 3.1). */
@@ -147,5 +148,3 @@ async function readAt(file: FileHandle, position: number, length: number): Promi
 
 const readTail = (file: FileHandle, size: number, length: number): Promise<Buffer> =>
   readAt(file, Math.max(0, size - length), length);
-
-const isZero = (bytes: Buffer): boolean => bytes.equals(Buffer.alloc(bytes.length));
