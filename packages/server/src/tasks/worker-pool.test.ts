@@ -1,3 +1,4 @@
+import type { ChildProcess } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import {
   existsSync,
@@ -23,8 +24,11 @@ let folder: string;
 let pool: WorkerPool;
 let gone: number[];
 let finished: number[];
-let spawned: number;
-const countSpawn = () => spawned++;
+let children: ChildProcess[];
+const noteChild = (message: unknown) => children.push((message as { process: ChildProcess }).process);
+/** The background work of an earlier test file can start other programs in this process. */
+const spawned = () =>
+  children.filter(({ spawnargs }) => spawnargs.includes(join(folder, 'worker.cjs'))).length;
 
 /** A fake worker that connects, sends hello and waits for jobs. It completes each job immediately. */
 const idleWorker = `
@@ -38,11 +42,11 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'worker-pool-'));
   gone = [];
   finished = [];
-  spawned = 0;
-  subscribe('child_process', countSpawn);
+  children = [];
+  subscribe('child_process', noteChild);
 });
 afterEach(() => {
-  unsubscribe('child_process', countSpawn);
+  unsubscribe('child_process', noteChild);
   pool?.close();
   rmSync(folder, { recursive: true, force: true });
 });
@@ -113,13 +117,13 @@ test('starts no spare before the spare delay has passed', async () => {
   await runJob(await pool.take());
   await pool.take();
   await sleep(400);
-  expect(spawned).toBe(1);
+  expect(spawned()).toBe(1);
 }, 30_000);
 
 test('starts a spare while a long task runs', async () => {
   await open(process.execPath, 20_000);
   await pool.take();
-  await expect.poll(() => spawned, { timeout: 10_000 }).toBe(2);
+  await expect.poll(spawned, { timeout: 10_000 }).toBe(2);
 }, 30_000);
 
 test('keeps the workers of a batch for the next one, and reuses the most recent first', async () => {

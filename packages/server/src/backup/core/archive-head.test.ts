@@ -1,4 +1,5 @@
 /** Tests that reading the config of an archive starts no program, and that the programs still handle all other cases. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,9 +32,13 @@ async function tarOf(...members: string[]): Promise<Buffer> {
 async function read(archive: Buffer, reader = (path: string) => readContainerConfig(path, 'pct.conf')) {
   writeFileSync(join(folder, 'archive'), archive);
   let programs = 0;
-  const count = () => programs++;
+  // The background work of an earlier test file can start other programs in this process.
+  const scope = new AsyncLocalStorage<boolean>();
+  const count = () => scope.getStore() && programs++;
   subscribe('child_process', count);
-  const text = await reader(join(folder, 'archive')).finally(() => unsubscribe('child_process', count));
+  const text = await scope
+    .run(true, reader, join(folder, 'archive'))
+    .finally(() => unsubscribe('child_process', count));
   return { text, programs };
 }
 
