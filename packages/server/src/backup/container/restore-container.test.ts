@@ -1,8 +1,8 @@
 /** Restores containers to subvolumes, which plain directories simulate. */
-import { mkdir, readdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, readlink, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
@@ -48,6 +48,7 @@ async function restore(
   lines: string[] = [],
   exclude: string[] = [],
   changes: Record<string, string> = {},
+  damage: (archive: string) => Promise<unknown> = async () => {},
 ) {
   const storage = {
     assertContentAllowed() {},
@@ -67,8 +68,29 @@ async function restore(
   const log = (line: unknown) => void lines.push(String(line));
   const task = testTask({ log, warn: log });
   const options = { source: await archiveWith(config, exclude), changes, limit: {} };
+  await damage(options.source);
   return containerRestorer.restoreVolumes(services, 100, partial(options), task);
 }
+
+describe.skipIf(process.getuid?.() !== 0)('an uncompressed archive that ends in zeros', () => {
+  const config = 'rootfs: tank:subvol-100-disk-0,size=1G\n';
+  const restoreAfter = (change: (archive: string) => Promise<unknown>) =>
+    restore(config, 'subvol', [], [], [], {}, change);
+
+  test('is refused if the zeros have replaced files', async () => {
+    const zeroEnd = async (archive: string) => {
+      await truncate(archive, (await readFile(archive)).indexOf('./var/'));
+      await truncate(archive, 1024 ** 2);
+    };
+    await expect(restoreAfter(zeroEnd)).rejects.toThrow('has been replaced with zeros');
+  });
+
+  test('is restored if the zeros are the data of its last file', async () => {
+    await writeFile(join(bed.root, 'zeros'), Buffer.alloc(1024 ** 2));
+    await restoreAfter((archive) => run('tar', ['--append', '--file', archive, '-C', bed.root, './zeros']));
+    expect(await readFile(join(volumePath(0), 'zeros'))).toHaveLength(1024 ** 2);
+  });
+});
 
 test.skipIf(process.getuid?.() !== 0).each(['/usr/lib/x', '/lib/x', '/srv'])(
   'restores the files of a mount point at %s to its volume, and keeps the links in its path',

@@ -6,7 +6,7 @@ import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-c
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { isArchived } from '@ryokan/api/schema/traits/lookup.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import {
   type ConfigProperties,
   newConfigFile,
@@ -34,6 +34,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { volumesIn } from '../core/replaced-volumes.ts';
 import { noConfig } from '../core/source.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../core/strategy.ts';
+import { assertEndIsIntact } from './archive-members.ts';
 import { hiddenVolumes, volumesInBackup } from './backed-up-volumes.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { findMounts } from './mount-paths.ts';
@@ -112,6 +113,15 @@ async function restoreVolumes(
     verify: () => verifyRestore(services, vmid, { source, values: wanted, mountPaths }, task),
   });
   let isComplete = true;
+  const onIgnoredError = (line: AnyText) => {
+    isComplete = false;
+    task.warn(line);
+  };
+  if (typeof source === 'string')
+    await assertEndIsIntact(source, task.signal).catch((error: unknown) => {
+      if (!ignoresErrors || task.signal.aborted) throw error;
+      onIgnoredError(msg`[lxc.unpackErrorsIgnored] ignoring an error: ${textOf(error)}`);
+    });
   // If errors are ignored, tar may skip a file that would be filled later.
   const deferred = ignoresErrors ? undefined : [];
   const onProgress = (fraction: number) => task.progress(fraction, msg`[lxc.extracting] extracting`);
@@ -126,10 +136,7 @@ async function restoreVolumes(
       storage,
       pace: limit.rate === undefined ? undefined : (bytes) => limit.throttle(bytes, task.signal),
       ignoresErrors,
-      onIgnoredError(line) {
-        isComplete = false;
-        task.warn(line);
-      },
+      onIgnoredError,
       ...(typeof source === 'string'
         ? { archive: source }
         : { archive: source.name, content: storedFiles(source, { deferred, onProgress }), deferred }),

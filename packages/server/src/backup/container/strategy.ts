@@ -1,8 +1,8 @@
 /** Backups of containers: file trees in a tar archive, or as pxar in a datastore. */
 
 import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { readTar } from '../../util/tar-stream/tar-reader.ts';
 import type { BackupStrategy } from '../core/strategy.ts';
+import { readAllMembers } from './archive-members.ts';
 import { containerBootTester } from './boot-tester.ts';
 import { containerFiles } from './container-files.ts';
 import { prepareContainerDifferential } from './differential/prepare.ts';
@@ -17,9 +17,5 @@ export const containerStrategy: BackupStrategy = {
   prepareDifferential: prepareContainerDifferential,
   bootTester: containerBootTester,
   files: containerFiles,
-  async readToEnd(bytes) {
-    for await (const _member of readTar(bytes, true));
-    // The checksum of the compression follows the padding.
-    for await (const _padding of bytes.rest());
-  },
+  readToEnd: readAllMembers,
 };

@@ -12,6 +12,7 @@ import type { BackupIndex } from '../../storage/backup-index/backup-index.ts';
 import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 import { backupLogOf } from '../../storage/core/backup-log.ts';
 import { ignoreMissing } from '../../storage/datastore/damage.ts';
+import { maxZeroBytes, readAt, readTail } from '../core/archive-tail.ts';
 import { withDecompressed } from '../core/decompress.ts';
 import { strategyFor } from '../strategies.ts';
 
@@ -34,8 +35,6 @@ type Ending = 'whole' | 'truncated' | 'unknown';
 /** The entry may describe an earlier state of the file, so it must outlive the file's version. */
 const anyVersion = '';
 const headBytes = 4096;
-/** A tar archive ends with 1 KiB of zeros, and with up to 128 KiB more to fill its last record. */
-const maxZeroBytes = 132 * 1024;
 const tarBlockBytes = 512;
 /** Following the blocks of zstd takes one read per block, so it is limited by the size of the archive. */
 const maxWalkedBytes = 32 * 1024 ** 2;
@@ -140,11 +139,3 @@ async function zstdEnding(file: FileHandle, size: number): Promise<Ending> {
   // An archive of several frames may have been cut between two of them.
   return frames === 1 ? 'whole' : 'unknown';
 }
-
-async function readAt(file: FileHandle, position: number, length: number): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, position);
-  return buffer.subarray(0, bytesRead);
-}
-
-const readTail = (file: FileHandle, size: number, length: number): Promise<Buffer> =>
-  readAt(file, Math.max(0, size - length), length);

@@ -6,11 +6,12 @@ import { compressionOf, decompressCommand } from '../../../host/archive-compress
 import { ExecError, run } from '../../../host/process/exec.ts';
 import { sandboxed } from '../../../host/process/sandbox.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
-import { readTar, type TarMember } from '../../../util/tar-stream/tar-reader.ts';
+import type { TarMember } from '../../../util/tar-stream/tar-reader.ts';
 import { TimeSlices } from '../../../util/time-slices.ts';
 import { damagedArchive } from '../../core/decompress.ts';
 import { filesUnreadable } from '../../core/files/image-program.ts';
 import type { PathInBackup } from '../../core/strategy.ts';
+import { archiveMembers } from '../archive-members.ts';
 import { configFolder } from '../archived-config.ts';
 import { readPxar } from '../pxar/reader.ts';
 import { openPxar, storedFiles } from '../stored-files.ts';
@@ -65,7 +66,7 @@ export async function scan(
   visit: (member: TarMember) => Promise<void> | void,
   findsAllHoles = false,
 ): Promise<void> {
-  const work = (bytes: ByteReader) => visitFiles(readTar(bytes, true), signal, visit);
+  const work = (bytes: ByteReader) => visitFiles(archiveMembers(bytes), signal, visit);
   await explainFailure(signal, () =>
     typeof backup === 'string'
       ? readArchiveFile(backup, signal, work)

@@ -10,6 +10,7 @@ import { TimeSlices } from '../../../util/time-slices.ts';
 import type { FoundFile } from '../../core/files/found-file.ts';
 import { scanOnce } from '../../core/files/scan-cache.ts';
 import type { BackupSource } from '../../core/source.ts';
+import { archiveMembers } from '../archive-members.ts';
 import { openStream, tarStreamFile } from '../stored-files.ts';
 import { type BackupTree, foundFile, type MemberVisitor, missingLinkTarget, nameOf } from './backup-tree.ts';
 import { readArchiveFile, visitFiles } from './scan.ts';
@@ -27,7 +28,7 @@ async function scanArchive(backup: BackupSource, signal: AbortSignal): Promise<T
   const index = new TarIndex();
   const work = async (source: AsyncIterable<Buffer>) => {
     const bytes = new ByteReader(index.withChecksums(source));
-    await visitFiles(readTar(bytes, true), signal, (member) => index.add(member));
+    await visitFiles(archiveMembers(bytes), signal, (member) => index.add(member));
     for await (const _padding of bytes.rest()) signal.throwIfAborted();
   };
   if (typeof backup === 'string') await readArchiveFile(backup, signal, (bytes) => work(bytes.rest()));

@@ -1,0 +1,20 @@
+/** Reads the last bytes of an archive. */
+import { type FileHandle, open } from 'node:fs/promises';
+import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
+
+/** A tar archive ends with 1 KiB of zeros, and with up to 128 KiB more to fill its last record. */
+export const maxZeroBytes = 132 * 1024;
+
+export async function readAt(file: FileHandle, position: number, length: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, position);
+  return buffer.subarray(0, bytesRead);
+}
+
+export const readTail = (file: FileHandle, size: number, length: number): Promise<Buffer> =>
+  readAt(file, Math.max(0, size - length), length);
+
+/** Returns true if the file ends in more zeros than any format pads it with, as an interrupted, preallocated copy does. */
+export async function endsInZeros(path: string): Promise<boolean> {
+  await using file = await open(path, 'r');
+  return isAllZeros(await readTail(file, (await file.stat()).size, maxZeroBytes + 1));
+}
