@@ -77,6 +77,8 @@ export type RunOptions = BackupOptions & {
   readonly 'like-job'?: boolean | undefined;
   /** The job whose kind of backup and space reserve apply. The backup does not become one of that job. */
   readonly followedJob?: string | undefined;
+  /** The offline storage that `storage` stands in for. Its encryption applies. */
+  readonly offlineStorage?: string | undefined;
   /** FIFO that receives the archive instead of a storage. */
   readonly pipe?: string | undefined;
   /** Applies if neither the request nor the storage sets a retention. */

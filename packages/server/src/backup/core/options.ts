@@ -44,6 +44,8 @@ export interface BackupSettings {
   readonly origin: BackupOrigin;
   /** The job that runs or that the run follows. The default job deduplicates, and has a larger space reserve. */
   readonly policyJob?: string | undefined;
+  /** See `RunOptions`. */
+  readonly offlineStorage?: string | undefined;
   /** Patterns of container files to leave out. */
   readonly exclude: readonly string[];
   /** Whether to also exclude a container's temporary files. */
@@ -161,6 +163,7 @@ export function backupSettings(
     retention,
     remove,
     policyJob: job ?? options.followedJob,
+    offlineStorage: options.offlineStorage,
     origin: {
       job: job ?? options.series,
       storage,

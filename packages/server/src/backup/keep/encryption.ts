@@ -11,8 +11,8 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, guestPath, salvageGuest } from '../../guests/core/guest-store.ts';
 import { isWithin } from '../../storage/core/config/relative-paths.ts';
-import { retainKey } from '../../storage/core/driver-host.ts';
-import type { DataKey } from '../../storage/datastore/data-key.ts';
+import { driverHost, prepareBackupKeys, retainKey } from '../../storage/core/driver-host.ts';
+import { type DataKey, keysOf } from '../../storage/datastore/data-key.ts';
 import { automaticBackupKey } from '../../storage/images/disk-keys.ts';
 import { isEncrypted } from '../../storage/images/volume-ids.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -121,6 +121,14 @@ export class FallbackKeys {
     const { store } = this.services;
     if (hasOwnKey(store, this.storage)) return undefined;
     return this.saveAutomatic(requireInheritedKey(store, vmid), vmid, task, unclaimedInheritedKeyText);
+  }
+
+  /** Returns the key of the storage that the backup was meant for. Throws if its key file is missing. */
+  async forOffline(offline: string): Promise<DataKey | undefined> {
+    const { store, storage: storages, paths, settings } = this.services;
+    if (hasOwnKey(store, this.storage)) return undefined;
+    await prepareBackupKeys(store, storages.config(offline));
+    return keysOf(driverHost({ store, paths, node: settings.node }, offline)).key;
   }
 
   /** Returns the key for the copy of a backup on storage `from` that is encrypted with `key`. */

@@ -197,3 +197,18 @@ test.each([
   expect(lines.join('\n')).toContain('no disk');
   expect(lines.some((line) => line.includes('new backup job: storage local'))).toBe(usesLocal);
 });
+
+test('encrypts on local with the key of its offline storage', async () => {
+  await add({ deduplicate: 1, 'encryption-key': 'autogen' });
+  const { services } = bed;
+  await registerGuest(services.store, 'qemu', 'pve1', 100, 'memory: 64\n', 'test');
+  const driver = services.storage.driver.bind(services.storage);
+  vi.spyOn(services.storage, 'driver').mockImplementation((storage) =>
+    storage === 'd2' ? Promise.reject(new Error('no disk')) : driver(storage),
+  );
+  const request = { all: true, storage: 'd2', 'job-id': 'default-backup' };
+  await runBackup(services, request, testTask({ user: 'root@pam' }));
+  expect(await services.storage.list('local', { content: 'backup', vmid: 100 })).toMatchObject([
+    { encrypted: services.storage.config('d2').properties['encryption-key'] },
+  ]);
+});

@@ -112,7 +112,7 @@ export async function withAvailableStorage(
       msg`[backup.defaultJobFallback] this run writes to storage '${firstStorage}', because '${storage}' is not available: ${textOf(error)}`,
     );
     const retention = first.properties['prune-backups'] ?? defaultRetention;
-    return { ...request, storage: firstStorage, 'prune-backups': retention };
+    return { ...request, storage: firstStorage, offlineStorage: storage, 'prune-backups': retention };
   }
 }
 

@@ -50,17 +50,20 @@ export function storageDestination(
   const keys = new FallbackKeys(services, id);
   const mustEncrypt = (vmid: number) => !settings.decrypts && backsUpEncryptedDisk(store, vmid);
   const keepsKey = (vmid: number) => !settings.decrypts && inheritsKey(store, vmid);
+  const offlineKey = async () =>
+    settings.offlineStorage ? keys.forOffline(settings.offlineStorage) : undefined;
   // An archive cannot be encrypted, so such a guest gets a deduplicated backup on any storage.
   const targetDatastore = async (vmid: number) => {
     const { datastore } = await storages.driver(id);
+    const isEncrypted = keepsKey(vmid) || (await offlineKey()) !== undefined;
     if (!mustEncrypt(vmid))
-      return datastore?.isTarget || prefersDeduplication || keepsKey(vmid) ? datastore : undefined;
+      return datastore?.isTarget || prefersDeduplication || isEncrypted ? datastore : undefined;
     if (datastore) return datastore;
     throw new RyokanError('unsupported', plainArchiveText(vmid));
   };
   const fallbackKey = async (vmid: number, task: TaskContext) => {
-    const forReturn = settings.decrypts ? undefined : keyForReturn(store, id, vmid);
-    if (forReturn) return forReturn;
+    const key = (settings.decrypts ? undefined : keyForReturn(store, id, vmid)) ?? (await offlineKey());
+    if (key) return key;
     if (mustEncrypt(vmid)) return keys.forDisks(vmid, task);
     return keepsKey(vmid) ? keys.forArrival(vmid, task) : undefined;
   };
