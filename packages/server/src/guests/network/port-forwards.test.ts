@@ -127,7 +127,7 @@ test('waits until the kernel has the rule of a new forward', async () => {
   await write({ [membersPath]: JSON.stringify({ name: 'test', version: 1, nodes }) });
   await migrate(100);
   const loaded = vi.mocked(portRules.loadedPortRules).mockResolvedValueOnce([]).mockResolvedValueOnce([]);
-  await waitForPortRules(host, 100, new AbortController().signal);
+  expect(await waitForPortRules(host, 100, new AbortController().signal)).toBe(true);
   expect(loaded).toHaveBeenCalledTimes(3);
 });
 

@@ -210,11 +210,19 @@ export async function listPortForwards(host: ForwardHost, vmid?: number): Promis
 
 const loadTimeout = deadline(15_000, 'load');
 
-/** A task calls this before it reports a local guest's forwards as usable, because the daemon loads their rules. */
-export async function waitForPortRules(host: ForwardHost, vmid: number, signal: AbortSignal): Promise<void> {
+/**
+ * A task calls this before it reports a local guest's forwards as usable, because the daemon loads their rules. Returns
+ * false if they are still missing after the timeout.
+ */
+export async function waitForPortRules(
+  host: ForwardHost,
+  vmid: number,
+  signal: AbortSignal,
+): Promise<boolean> {
   const areLoaded = async () =>
     (await listPortForwards(host, vmid)).every(({ state }) => state !== 'pending');
-  await waitUntil(areLoaded, { intervalMs: 50, maxIntervalMs: 1000, timeoutMs: loadTimeout.ms(), signal });
+  const options = { intervalMs: 50, maxIntervalMs: 1000, timeoutMs: loadTimeout.ms(), signal };
+  return (await waitUntil(areLoaded, options)) ?? false;
 }
 
 const tableKey = ({ paths }: ForwardHost, target?: Target): string =>

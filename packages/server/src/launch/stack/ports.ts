@@ -118,7 +118,10 @@ export class StackPorts {
             task.warn(msg`[stack.notForwarded] Port ${label} is not forwarded: ${textOf(error)}`),
         );
     }
-    await waitForPortRules(services, vmid, task.signal);
+    if (!(await waitForPortRules(services, vmid, task.signal)))
+      task.warn(
+        msg`[stack.forwardsPending] The ports are not forwarded yet, because the node has not loaded their rules. 'ryokan port-forward list' shows their state, and the node's log has the cause`,
+      );
   }
 
   private async removeUnpublished(task: TaskContext): Promise<void> {

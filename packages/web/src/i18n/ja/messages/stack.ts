@@ -65,6 +65,8 @@ export const stack = {
   'stack.portsOfGuest':
     'ノードの次のポートはすでに {0} に転送されているため、代わりに別のポートを転送します: {1}',
   'stack.forwarded': 'ノードのポート {0} を {1} に転送します',
+  'stack.forwardsPending':
+    'ノードがルールを読み込んでいないため、ポートはまだ転送されていません。状態は「ryokan port-forward list」で、原因はノードのログで確認できます',
   'stack.notForwarded': 'ポート {0} は転送されません: {1}',
   'stack.unforwarded': 'ノードのポート {0} の転送を削除しました',
   'stack.pullFailed': 'イメージを取得できませんでした: {0}',
