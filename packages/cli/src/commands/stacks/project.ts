@@ -36,8 +36,11 @@ export function readText(path: string): string {
 function readBytes(path: string): Buffer {
   try {
     return readFileSync(path);
-  } catch {
-    throw new LocalError(`cannot read '${path}'`);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw new LocalError(
+      code === 'ENOENT' ? `there is no file '${path}'` : `cannot read '${path}': ${message}`,
+    );
   }
 }
 
