@@ -1,4 +1,5 @@
-import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { type ConfigProperties, newConfigFile } from '../guests/core/config/config-file.ts';
@@ -9,6 +10,7 @@ import { assertRoomForNewGuests } from '../guests/core/quota/enforce.ts';
 import { footprintOf } from '../guests/core/quota/footprint.ts';
 import { loadGuest } from '../guests/guest.ts';
 import { netDevicesOf } from '../guests/network/net-devices.ts';
+import { isStack } from '../guests/stack/commands.ts';
 import { interfaceExists } from '../network/bridge.ts';
 import { waitForVnet } from '../network/sdn/runtime/guest-port.ts';
 import { assertBridgeExists } from '../network/tap.ts';
@@ -41,24 +43,41 @@ export async function assertLaunchable(services: GuestServices, plan: LaunchPlan
 }
 
 /** Only the guests that the caller can see count, so that each student can have a guest named `web`. */
-export function duplicateNameWarnings(
-  { store }: GuestServices,
-  caller: Caller,
-  names: readonly string[],
-): Text[] {
-  const warnings: Text[] = [];
+function namesakes({ store }: GuestServices, caller: Caller, names: readonly string[]) {
   const wanted = new Set(names.map((name) => name.toLowerCase()));
-  for (const vmid of usedVmids(store)) {
+  return [...usedVmids(store)].flatMap((vmid) => {
     const owner = guestOwner(store, vmid);
-    if (!owner || !caller.can(`/vms/${vmid}`, ['VM.Audit'])) continue;
+    if (!owner || !caller.can(`/vms/${vmid}`, ['VM.Audit'])) return [];
     const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
     const name = properties.name ?? properties.hostname ?? '';
-    if (properties.template !== '1' && wanted.has(name.toLowerCase()))
-      warnings.push(
-        msg`[launch.duplicateName] ${guestLabel(owner.type)} ${vmid} is already named '${name}'. Rename one of the two guests to use it by name.`,
-      );
-  }
-  return warnings;
+    if (properties.template === '1' || !wanted.has(name.toLowerCase())) return [];
+    return [{ label: guestLabel(owner.type), vmid, name, isStack: isStack(properties) }];
+  });
+}
+
+export const duplicateNameWarnings = (
+  services: GuestServices,
+  caller: Caller,
+  names: readonly string[],
+): Text[] =>
+  namesakes(services, caller, names).map(
+    ({ label, vmid, name }) =>
+      msg`[launch.duplicateName] ${label} ${vmid} is already named '${name}'. Rename one of the two guests to use it by name.`,
+  );
+
+/** Users repeat the launch after they have corrected or changed the file. That would give them a second, empty stack. */
+export function assertIsNewStack(
+  services: GuestServices,
+  caller: Caller,
+  { request, names }: LaunchPlan,
+): void {
+  if (request.image !== stackImage) return;
+  const present = namesakes(services, caller, names).find((guest) => guest.isStack);
+  if (!present) return;
+  const { label, vmid, name } = present;
+  throw new ParameterError({
+    name: msg`[launch.stackExists] ${label} ${vmid} is already a stack named '${name}'. To change it, edit its Compose file or run 'ryokan apply ${vmid} FILE'. For a second stack, choose another name`,
+  });
 }
 
 export function expectedProperties(

@@ -33,7 +33,7 @@ import { checkImage } from '../../../launch/lxc/image-check.ts';
 import { listOffers } from '../../../launch/offers.ts';
 import { usableBridges, usablePools, usableStorages } from '../../../launch/places.ts';
 import { planLaunch } from '../../../launch/plan.ts';
-import { assertLaunchable } from '../../../launch/preflight.ts';
+import { assertIsNewStack, assertLaunchable } from '../../../launch/preflight.ts';
 import { LaunchResults } from '../../../launch/results.ts';
 import type { LaunchTask } from '../../../launch/steps.ts';
 import { bridgeOwners } from '../../../network/bridge-owners.ts';
@@ -92,7 +92,9 @@ export function launchHandlers(table: HandlerTable, services: Services): void {
   table.onTask(launchCreate, {
     async check(params, call) {
       authorizePoolUse(services, call, params.pool);
-      await assertLaunchable(services, await planLaunch(services, call, params));
+      const plan = await planLaunch(services, call, params);
+      assertIsNewStack(services, call, plan);
+      await assertLaunchable(services, plan);
     },
     async plan(params, call) {
       const { offer, network, names } = await planLaunch(services, call, params);

@@ -81,6 +81,8 @@ export const launch = {
   'launch.tinyIsTemplate':
     '「tiny」という名前のテンプレート {0} を使用します。組み込みイメージを起動するには「{1}」を指定してください。',
   'launch.templateNetwork': 'テンプレート {1} のネットワークデバイス {0} を接続できません: {2}',
+  'launch.stackExists':
+    '{0} {1} はすでに「{2}」という名前のスタックです。変更するには Compose ファイルを編集するか、「ryokan apply {3} FILE」を実行してください。別のスタックを作成するには、ほかの名前を指定してください',
   'launch.duplicateName':
     '{0} {1} の名前がすでに「{2}」です。名前で操作するには、どちらかの名前を変更してください。',
   'launch.nodeUnfit':
