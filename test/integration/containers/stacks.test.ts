@@ -51,10 +51,17 @@ test.for([0, 400_000])(
   },
 );
 
-test('leaves no guest behind if a required variable is missing', options, async () => {
-  await writeFiles(site.folder, { 'bad.yaml': web(`environment: ["A=\${PASSWORD:?choose one}"]`) });
-  const { code, stderr } = await site.attempt('launch bad.yaml bad --disk 2');
-  expect(stderr).toMatch(/requires the variable PASSWORD/);
+test.for([
+  ['missing in a large project', '', 400_000],
+  ['empty', 'PASSWORD=\n', 0],
+] as const)('leaves no guest behind if a required variable is %s', options, async ([, env, bytes]) => {
+  await writeFiles(site.folder, {
+    'bad/compose.yaml': web(`environment: ["A=\${PASSWORD:?choose one}"]`),
+    'bad/.env': env,
+    'bad/data': randomBytes(bytes).toString('base64'),
+  });
+  const { code, stderr } = await site.attempt('launch ./bad bad --disk 2');
+  expect(stderr).toMatch(/requires a value for PASSWORD/);
   expect([code, await site.ryokan('list')]).toEqual([255, '']);
 });
 
@@ -66,6 +73,9 @@ test(
     await writeFiles(site.folder, { 'site/compose.yaml': web(lines), 'site/data/file': 'old' });
     const { stderr } = await site.attempt('launch ./site site --disk 2');
     const [log = '', lastLines] = stderr.split('Its last lines:');
+    expect((await site.attempt('launch ./site site --disk 2')).stderr).toMatch(
+      /already a stack.*ryokan apply/,
+    );
     expect(log).toMatch(
       /empty: UNSET.*place: \.\/a\.conf.*instead: 8006\/tcp.*starting the services.*exit code 1/s,
     );

@@ -9,6 +9,7 @@ import { inspectJson } from '../../host/records/json-record.ts';
 import { printable } from '../../util/text/printable.ts';
 import { ServiceFailure } from './failure.ts';
 import { type Staged, withStagedFiles } from './staging.ts';
+import { missingVariablesText } from './variables.ts';
 
 const { Optional } = Type;
 const text = () => Optional(Type.String());
@@ -59,7 +60,7 @@ export async function resolveProject(stack: Stack, staged: Staged): Promise<Proj
   const missing = /required variable (\w{1,100}) is missing a value/.exec(stderr)?.[1];
   if (missing)
     throw new ParameterError({
-      compose: msg`[stack.requiredVariable] the project requires the variable ${missing}. Set it in .env`,
+      compose: missingVariablesText([missing]),
     });
   throw new ServiceFailure(msg`[stack.rejected] Compose cannot read the project`, errorSummary(stderr));
 }

@@ -20,6 +20,7 @@ it.each([
   ['a list of services', 'services:\n  - web\n', 'no services'],
   ['the format of version 1', 'web:\n  image: nginx\n', 'line 1 of the Compose file has a top-level key'],
   ['a service without an image', web('  db:\n    ports: ["1:1"]\n'), "'db' has neither"],
+  ['required variables', web(`    user: \${A:-1}$$:\${B:?secret}\${C?}\n`), 'a value for B, C.'],
   ['an empty service', web('  db:\n'), "'db' has neither"],
 ])('refuses a file with %s, and quotes no value', async (_title, compose, text) => {
   await expect(check({ compose })).rejects.toMatchObject({
@@ -40,6 +41,10 @@ it.each([
   ['a list that continues without indentation', web('    command: [\n  a,\nb\n]\n')],
   ['a string that continues without indentation', web('    command: "a\nb: c"\n')],
   ['a comment right after a quote', web('    command: "a"#b\n')],
+  ['an escaped variable', web(`    command: echo $\${A:?}\n`)],
+  ['a required variable in a default', web(`    user: \${A:-\${B:?}}\n`)],
+  ['a required variable in a comment or a reset', web(`    # \${A:?}\n    dns: !reset ["\${A:?}"]\n`)],
+  ['a required variable that the guest has', web(`    working_dir: \${PWD:?}\n`)],
   ['CRLF and a byte order mark', `\uFEFF${web().replaceAll('\n', '\r\n')}`],
 ])('leaves a file with %s to Compose', async (_title, compose) => {
   await expect(check({ compose })).resolves.toBeUndefined();
@@ -51,4 +56,12 @@ it('leaves an incomplete file to Compose if other files can complete it', async 
   await expect(withFile('./docker-compose.override.yml')).resolves.toBeUndefined();
   await expect(check({ compose, 'compose-env': 'COMPOSE_FILE=a:b' })).resolves.toBeUndefined();
   await expect(withFile('./nginx.conf')).rejects.toMatchObject({ code: 'parameter' });
+});
+
+it('leaves a required variable to Compose if .env or another file mentions it', async () => {
+  const compose = web(`    user: \${OWNER:?}\n`);
+  await expect(check({ compose, 'compose-env': 'OWNER=1' })).resolves.toBeUndefined();
+  await expect(
+    check({ compose, 'compose-files': gzipSync('OWNER=1').toString('base64') }),
+  ).resolves.toBeUndefined();
 });

@@ -1,6 +1,6 @@
 /**
  * Refuses a Compose file that is certainly invalid, before a guest is created for it. Compose in the guest judges all
- * else, including whatever depends on variables, anchors or other files. The errors never quote a value of the file.
+ * else, including whatever depends on the values of variables, on anchors or on other files. The errors never quote a value of the file.
  */
 import { gunzipSync } from 'node:zlib';
 import { ParameterError } from '@ryokan/api/errors.ts';
@@ -18,6 +18,7 @@ import {
 } from 'yaml';
 import { printable } from '../../util/text/printable.ts';
 import type { ProjectFiles } from './staging.ts';
+import { missingVariablesText } from './variables.ts';
 
 /** The keys of the Compose Specification, including those that Debian 13's Compose does not have yet. */
 const topLevelKeys =
@@ -74,8 +75,27 @@ function servicesProblem(root: YAMLMap): Text | undefined {
   return undefined;
 }
 
+/** Skips what cannot hide a `${NAME:?}`: text, an escaped dollar sign, and a variable that has no other in its default. */
+const requirements = /(?:[^$]|\$\$|\$\{[^${}?]*\})*\$\{(\w{1,100}):?\?[^${}]*\}/gy;
+/** Compose also takes variables from its environment in the guest. */
+const guestVariables =
+  /^(?:HOME|PATH|(?:OLD)?PWD|USER|LOGNAME|SHELL|SHLVL|LANG|TERM|container|(?:COMPOSE|DOCKER)_.*|.*_PROXY)$/i;
+
+function variablesProblem(document: Document, maySet: (name: string) => boolean): Text | undefined {
+  const missing = new Set<string>();
+  visit(document, {
+    Scalar(key, { value, tag }) {
+      if (key === 'key' || tag) return;
+      for (const [, name = ''] of String(value).matchAll(requirements))
+        if (!guestVariables.test(name) && !maySet(name)) missing.add(name);
+    },
+    Collection: (_key, { tag }) => (tag ? visit.SKIP : undefined),
+  });
+  return missing.size > 0 ? missingVariablesText([...missing].slice(0, 20)) : undefined;
+}
+
 /** `isWhole` says that no override file completes the text. */
-function problemIn(text: string, isWhole: boolean): Text | undefined {
+function problemIn(text: string, isWhole: boolean, maySet: (name: string) => boolean): Text | undefined {
   // Compose takes these for line breaks, as YAML 1.1 does.
   if (/\r(?!\n)|[\u0085\u2028\u2029]/.test(text)) return undefined;
   const documents = parseAllDocuments(text, {
@@ -98,7 +118,7 @@ function problemIn(text: string, isWhole: boolean): Text | undefined {
   for (const { key, value } of root.items)
     if (isScalar(key) && !topLevelKeys.test(String(key.value)) && !value?.tag)
       return msg`[stack.unknownKey] line ${lineAt(text, key.range[0])} of the Compose file has a top-level key that Compose does not know. Services belong under the key 'services'`;
-  return isAlone ? servicesProblem(root) : undefined;
+  return (isAlone ? servicesProblem(root) : undefined) ?? variablesProblem(document, maySet);
 }
 
 const maxUnpackedBytes = 16 * 1024 ** 2;
@@ -117,8 +137,10 @@ function unpacked(archive: string | undefined): Buffer | undefined {
 export function assertPlausibleProject(files: ProjectFiles): void {
   const { compose, 'compose-env': env = '' } = files;
   const others = unpacked(files['compose-files']);
+  if (compose === undefined || !others) return;
+  const maySet = (name: string) => [env, others].some((text) => text.includes(name));
   // With this variable, Compose may not read the file at all.
-  if (compose === undefined || !others || [env, others].some((text) => text.includes('COMPOSE_FILE'))) return;
-  const problem = problemIn(compose, !others.includes('compose.override.y'));
+  if (maySet('COMPOSE_FILE')) return;
+  const problem = problemIn(compose, !others.includes('compose.override.y'), maySet);
   if (problem) throw new ParameterError({ compose: problem });
 }

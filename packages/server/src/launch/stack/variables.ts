@@ -1,5 +1,10 @@
-/** Keeps the variables of `--env` when the user's own `.env` replaces the one in the guest. */
+/** The variables of a project. Those of `--env` are kept when the user's own `.env` replaces the one in the guest. */
+
 import { variablesHeading } from '@ryokan/api/schema/images/stack.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+
+export const missingVariablesText = (names: readonly string[]): Text =>
+  msg`[stack.requiredVariable] the project requires a value for ${names.join(', ')}. Add it to .env`;
 
 const nameOf = (line: string): string => /^\s*(?:export\s+)?([\w.-]+)\s*=/.exec(line)?.[1] ?? '';
 

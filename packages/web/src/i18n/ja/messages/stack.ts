@@ -40,7 +40,7 @@ export const stack = {
     'サービス {0} に image も build もありません。どちらかを追加するか、インデントを確認してください。',
   'stack.rejected': 'Compose がプロジェクトを読み込めません。',
   'stack.rejectedBecause': 'Compose がプロジェクトを読み込めません: {0}',
-  'stack.requiredVariable': 'このプロジェクトには変数 {0} が必要です。.env に設定してください。',
+  'stack.requiredVariable': 'このプロジェクトには変数 {0} の値が必要です。.env に設定してください。',
   'stack.missingFiles':
     '次のファイルはゲストに存在しないため、Docker が代わりにフォルダを作成します: {0}。プロジェクトのフォルダに置いてください。',
   'stack.missingFolders':
