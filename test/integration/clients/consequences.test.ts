@@ -3,12 +3,14 @@
  *
  * @module-tag safety
  */
+
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsequenceReport } from '@ryokan/api/dry-run/consequences.ts';
 import { hasHostPassword } from '@ryokan/server/access/auth/last-administrator.ts';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { UnixTransport } from '../../../packages/cli/src/transport.ts';
 import { type ApiSession, logIn, type Verb } from '../../support/node/api-session.ts';
 import type { Parameters } from '../../support/node/http-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
@@ -89,6 +91,17 @@ test('names the backups that a run or a prune removes, counting the new backup',
   await expectAsNamed('DELETE', `${node.path}/storage/local/prunebackups`, { ...keepOne, job: 'nightly' });
   await admin.run('POST', `${node.path}/vzdump`, { vmid: '100', storage: 'local' });
   await expectAsNamed('POST', `${node.path}/vzdump`, { vmid: '100', storage: 'local', ...keepOne });
+  // A protected backup does not count, so it displaces none.
+  const isProtected = { vmid: '100', storage: 'local', protected: 1, ...keepOne };
+  expect(await dryRun('POST', `${node.path}/vzdump`, isProtected)).toMatchObject({
+    blocked: [],
+    consequences: [],
+  });
+  const root = new UnixTransport(`${node.dataDir}/run/daemon.sock`);
+  const toFolder = { vmid: '100', dumpdir: '/var/tmp', 'dry-run': '1' };
+  expect(JSON.stringify(await root.call('POST', `${node.path}/vzdump`, toFolder))).toContain(
+    'may remove older backups',
+  );
   await expectAsNamed('DELETE', '/cluster/backup/nightly');
 });
 

@@ -20,6 +20,7 @@ export interface UpcomingBackup {
   readonly origin: BackupOrigin | undefined;
   /** Seconds since the epoch. By default, the backup is made now. */
   readonly ctime?: number;
+  readonly protected?: boolean;
 }
 
 export interface PruneFilter {

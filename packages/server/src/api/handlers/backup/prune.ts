@@ -156,12 +156,19 @@ async function reportFirstStorage(
   }
 }
 
+/** A folder has no preview, and a hook script may define or mount the storage. The dry run says so. */
+const isPruneUnknown = ({
+  dumpdir,
+  script,
+}: Partial<Record<'dumpdir' | 'script', string | undefined>>): boolean =>
+  (dumpdir ?? script) !== undefined &&
+  skipInDryRun(`may remove older backups, which cannot be named with '${dumpdir ? 'dumpdir' : 'script'}'`);
+
 /** Reports the backups that a run removes from its storages once it has made the new ones. */
 export async function reportRunPrune(services: Services, params: ParamsOf<typeof backupRun>, call: Call) {
   const plan = planRun(withGuestJob(services, params, call.user));
-  // A hook script may define the storage.
-  if (plan.storage === undefined || plan.options.script !== undefined || params['test-only']) return;
-  const { remove, retention, origin } = plan.settings(services.storage);
+  if (params['test-only'] || isPruneUnknown(plan.options) || plan.storage === undefined) return;
+  const { remove, retention, origin, protected: isProtected } = plan.settings(services.storage);
   const { filter } = planPrune(services, { storage: plan.storage, job: origin.job, 'after-backup': true });
   const vmids = new Set(
     permittedGuests(services, selectedGuests(services, params), call.user).map(({ vmid }) => vmid),
@@ -170,6 +177,8 @@ export async function reportRunPrune(services: Services, params: ParamsOf<typeof
     ...filter,
     vmid: vmids.size === 1 ? [...vmids][0] : undefined,
     isVisible: (vmid: number | undefined) => vmids.has(vmid ?? 0),
+    upcoming: (vmid: number) =>
+      filter.upcoming?.(vmid).map((next) => ({ ...next, protected: isProtected })) ?? [],
   };
   const marked = remove
     ? await markedBackups(services.storage, plan.storage, retention, selected, call.signal)
@@ -185,7 +194,7 @@ export async function reportRunPrune(services: Services, params: ParamsOf<typeof
 export async function reportJobPrune(services: Services, job: Section, only: string | undefined, call: Call) {
   if (!hasSelection(job) || sectionValue(job, 'test-only') === '1') return;
   const [named, dumpdir, script] = ['storage', 'dumpdir', 'script'].map((key) => sectionValue(job, key));
-  if (dumpdir !== undefined || script !== undefined) return;
+  if (isPruneUnknown({ dumpdir, script })) return;
   const storage = named ?? defaultStorage();
   const guests = selectedGuests(services, selectionIn(job) as BackupOptions, sectionValue(job, 'node'));
   const client = clusterClient(services, { signal: call.signal });
