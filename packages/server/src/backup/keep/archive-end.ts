@@ -5,7 +5,9 @@
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { compressionOf } from '../../host/archive-compression.ts';
 import { errorCode } from '../../host/files.ts';
 import type { BackupIndex } from '../../storage/backup-index/backup-index.ts';
@@ -30,11 +32,18 @@ export interface Archive {
   readonly index: BackupIndex | undefined;
 }
 
+export interface ReadOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly log?: ((line: Text) => void) | undefined;
+}
+
 type Ending = 'whole' | 'truncated' | 'unknown';
 
 /** The entry may describe an earlier state of the file, so it must outlive the file's version. */
 const anyVersion = '';
 const headBytes = 4096;
+/** Reading a smaller archive takes less than a second. */
+const minAnnouncedBytes = 32 * 1024 ** 2;
 const tarBlockBytes = 512;
 /** Following the blocks of zstd takes one read per block, so it is limited by the size of the archive. */
 const maxWalkedBytes = 32 * 1024 ** 2;
@@ -51,11 +60,15 @@ export async function recordWholeArchive(archive: Archive): Promise<void> {
 }
 
 /** Reads the archive completely, unless it is known to be whole. Rejects if it cannot be read. */
-export async function confirmWhole(archive: Archive, signal?: AbortSignal): Promise<boolean> {
+export async function confirmWhole(archive: Archive, { signal, log }: ReadOptions): Promise<boolean> {
   await using file = await open(archive.path, 'r');
   const [before, last] = [await file.stat(), lastVerdict(archive)];
   if (last?.isWhole && describes(last, before)) return true;
   if ((await endingOf(file, before.size)) === 'truncated') return false;
+  if (before.size >= minAnnouncedBytes)
+    log?.(
+      msg`[backup.readingArchive] reading '${basename(archive.path)}' (${readableSize(before.size)}) to confirm that it is complete, before older backups are removed`,
+    );
   const isWhole = await withDecompressed(archive.path, signal, strategyFor(archive.name).readToEnd).then(
     () => true,
     (error: unknown) => {

@@ -103,6 +103,18 @@ async function confirm() {
 
 const keptWith = (text: string) => ({ remaining: 2, warnings: [expect.stringContaining(text)] });
 
+test('says why it reads a large archive that is new to the node', async () => {
+  await writeArchive(1, 'tar');
+  await writeArchive(2, 'tar', 40_000_000);
+  const lines: string[] = [];
+  const task = testTask({
+    log: (line) => void lines.push(String(line)),
+    signal: new AbortController().signal,
+  });
+  await pruneBackups(bed.services.storage, 'local', keepLast, { vmid: 100 }, task);
+  expect(lines[0]).toMatch(/^reading '.*02-00_00_00.tar' .* to confirm that it is complete/);
+});
+
 test('keeps the older backup if the newest lacks an index file', async () => {
   await writeDeduplicated(1);
   const newest = await writeDeduplicated(2);

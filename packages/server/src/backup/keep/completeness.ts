@@ -11,7 +11,7 @@ import { assertIntactIndex, uniqueDigests } from '../../storage/datastore/index-
 import { findLoss } from '../../storage/datastore/integrity/lost-data.ts';
 import { TimeSlices } from '../../util/time-slices.ts';
 import { withStoredBackup } from '../core/source.ts';
-import { confirmWhole, seemsTruncated } from './archive-end.ts';
+import { confirmWhole, type ReadOptions, seemsTruncated } from './archive-end.ts';
 import { type IndexedStorages, type ListedVersion, versionOf } from './backup-facts.ts';
 import type { GuestMarks, MarkedBackup } from './guest-marks.ts';
 
@@ -34,7 +34,7 @@ export async function findLack(
   storages: IndexedStorages,
   backup: ListedVersion,
   depth: Depth,
-  signal?: AbortSignal,
+  options: ReadOptions = {},
 ): Promise<AnyText | undefined> {
   const { volid } = backup;
   const { storage, name } = parseVolumeId(volid);
@@ -47,7 +47,7 @@ export async function findLack(
   const isReusable = known && depth === 'changed-files' && (isArchive || known.loss === undefined);
   const isCutOff = async () => {
     const archive = { path: await storages.path(volid), name, index };
-    return depth === 'chunks' ? !(await confirmWhole(archive, signal)) : seemsTruncated(archive);
+    return depth === 'chunks' ? !(await confirmWhole(archive, options)) : seemsTruncated(archive);
   };
   const check =
     isReusable && (await hasSameFiles(folder, known))

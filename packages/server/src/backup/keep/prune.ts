@@ -12,6 +12,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import { guestTypeOf } from '../core/source.ts';
+import type { ReadOptions } from './archive-end.ts';
 import { versionOf } from './backup-facts.ts';
 import { confirmedMarks, findLack, latestUnchanged } from './completeness.ts';
 import {
@@ -81,7 +82,7 @@ async function listAndMark(
   storage: string,
   retention: Retention,
   filter: PruneFilter,
-  { signal, rereads = false }: Omit<InspectionOptions, 'isDamaged'>,
+  { signal, rereads = false, log }: Omit<InspectionOptions, 'isDamaged'> & Pick<ReadOptions, 'log'>,
 ): Promise<MarkedBackup[]> {
   const { vmid, isVisible = () => true } = filter;
   const list = async (reread?: readonly number[]) => {
@@ -146,7 +147,7 @@ async function listAndMark(
     // A deduplicated backup confirms its chunks when it finishes.
     const isNew = filter.cause?.kind === 'backup' && volid === filter.sameGuestAs && isDeduplicated(volid);
     if (isNew || upcoming.has(volid) || unchanged?.has(volid)) return undefined;
-    return findLack(storages, backup, depth, signal);
+    return findLack(storages, backup, depth, { signal, log });
   };
   const revised = new Map<string, MarkedBackup>();
   await mapConcurrent(markers.length, maxConcurrentChecks, async (index) => {
@@ -211,7 +212,11 @@ export async function pruneBackups(
   task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,
 ): Promise<void> {
   const marked = await withOperationCache(() =>
-    listAndMark(storages, storage, retention, filter, { signal: task.signal, rereads: true }),
+    listAndMark(storages, storage, retention, filter, {
+      signal: task.signal,
+      rereads: true,
+      log: (line) => task.log(line),
+    }),
   );
   const uncovered = marked.filter(({ isOfOtherGuest }) => isOfOtherGuest).length;
   if (uncovered > 0)

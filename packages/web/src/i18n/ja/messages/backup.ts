@@ -361,6 +361,8 @@ export const backup = {
     'live-restore には重複排除されたバックアップが必要です。このアーカイブは live-restore なしでリストアするか、次回以降のためにストレージで「deduplicate」を有効にしてください。',
   'backup.notMasterKey': '{0} ビット以上の RSA 公開鍵 (PEM 形式) ではありません。',
   'backup.notMounted': '実行中のコンテナの「{0}」がマウントされていません。',
+  'backup.readingArchive':
+    '古いバックアップを削除する前に、「{0}」（{1}）を読み取って完全であることを確認しています',
   'backup.archiveZeroed':
     'アーカイブの一部がゼロで上書きされており、バックアップは破損しています。アーカイブをコピーし直すか、別のバックアップをリストアしてください',
   'backup.defaultJobFallback': 'ストレージ「{1}」を利用できないため、今回は「{0}」に保存します: {2}',
