@@ -152,7 +152,8 @@ mount --bind /lib/modules ${systemRoot}/lib/modules`;
  */
 export const commandInSystem = (program: string, only: string): string =>
   `chroot ${systemRoot} sh -c ${quoted(
-    `cd ${projectRoot} && RYOKAN_TEST_CHECKOUT=${projectRoot} ${process.execPath} ${program} '${only}'`,
+    // The commands of a node look for Node.js in the PATH.
+    `cd ${projectRoot} && PATH=${dirname(process.execPath)}:$PATH RYOKAN_TEST_CHECKOUT=${projectRoot} ${process.execPath} ${program} '${only}'`,
   )}`;
 
 const raw = (path: string): string => `format=raw,file.driver=file,file.filename=${path}`;
