@@ -7,8 +7,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import { type LocatedMember, readTar } from '../../util/tar-stream/tar-reader.ts';
-import { endsInZeros, maxZeroBytes } from '../core/archive-tail.ts';
 import { withDecompressed } from '../core/decompress.ts';
+import { endsInZeros, maxZeroBytes } from '../core/files/archive-tail.ts';
 
 /** Reads to the end of `bytes`, where the checksum of the compression is. Throws if more than padding follows the end marker. */
 export async function* archiveMembers(bytes: ByteReader): AsyncGenerator<LocatedMember> {

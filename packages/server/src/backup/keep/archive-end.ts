@@ -14,8 +14,8 @@ import type { BackupIndex } from '../../storage/backup-index/backup-index.ts';
 import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 import { backupLogOf } from '../../storage/core/backup-log.ts';
 import { ignoreMissing } from '../../storage/datastore/damage.ts';
-import { maxZeroBytes, readAt, readTail } from '../core/archive-tail.ts';
 import { withDecompressed } from '../core/decompress.ts';
+import { maxZeroBytes, readAt, readTail } from '../core/files/archive-tail.ts';
 import { strategyFor } from '../strategies.ts';
 
 /** An archive as this node has last written or read it. */

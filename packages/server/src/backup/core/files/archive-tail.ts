@@ -1,6 +1,6 @@
 /** Reads the last bytes of an archive. */
 import { type FileHandle, open } from 'node:fs/promises';
-import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
+import { isAllZeros } from '../../../storage/copy/blocks/compare.ts';
 
 /** A tar archive ends with 1 KiB of zeros, and with up to 128 KiB more to fill its last record. */
 export const maxZeroBytes = 132 * 1024;
