@@ -29,7 +29,6 @@ async function scanArchive(backup: BackupSource, signal: AbortSignal): Promise<T
   const work = async (source: AsyncIterable<Buffer>) => {
     const bytes = new ByteReader(index.withChecksums(source));
     await visitFiles(archiveMembers(bytes), signal, (member) => index.add(member));
-    for await (const _padding of bytes.rest()) signal.throwIfAborted();
   };
   if (typeof backup === 'string') await readArchiveFile(backup, signal, (bytes) => work(bytes.rest()));
   else await readFrom(backup, 0, signal, work);
