@@ -2,6 +2,7 @@
  * Reads the files of a container's archive. An interrupted copy of an uncompressed archive can end in zeros, which tar
  * accepts as the end marker, so that it unpacks only the first files and reports success.
  */
+import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
@@ -27,5 +28,6 @@ export async function readAllMembers(bytes: ByteReader): Promise<void> {
 
 /** Zeros at the end may also be the data of the last file, which only the headers before them can tell. */
 export async function assertEndIsIntact(path: string, signal: AbortSignal): Promise<void> {
-  if (await endsInZeros(path)) await withDecompressed(path, signal, readAllMembers);
+  await using file = await open(path, 'r');
+  if (await endsInZeros(file, (await file.stat()).size)) await withDecompressed(path, signal, readAllMembers);
 }

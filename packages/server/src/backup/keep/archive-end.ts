@@ -15,7 +15,7 @@ import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 import { backupLogOf } from '../../storage/core/backup-log.ts';
 import { ignoreMissing } from '../../storage/datastore/damage.ts';
 import { withDecompressed } from '../core/decompress.ts';
-import { maxZeroBytes, readAt, readTail } from '../core/files/archive-tail.ts';
+import { endsInZeros, readAt, readTail } from '../core/files/archive-tail.ts';
 import { strategyFor } from '../strategies.ts';
 
 /** An archive as this node has last written or read it. */
@@ -42,7 +42,7 @@ type Ending = 'whole' | 'truncated' | 'unknown';
 /** The entry may describe an earlier state of the file, so it must outlive the file's version. */
 const anyVersion = '';
 const headBytes = 4096;
-/** Reading a smaller archive takes less than a second. */
+/** A line for each smaller archive would only clutter the log. */
 const minAnnouncedBytes = 32 * 1024 ** 2;
 const tarBlockBytes = 512;
 /** Following the blocks of zstd takes one read per block, so it is limited by the size of the archive. */
@@ -107,7 +107,7 @@ async function minLoggedBytes(path: string): Promise<number> {
 async function endingOf(file: FileHandle, size: number): Promise<Ending> {
   const compression = await compressionOf(file);
   // An interrupted, preallocated copy ends in zeros. A tar reader would accept them as file data and an end marker.
-  if (isAllZeros(await readTail(file, size, maxZeroBytes + 1))) return 'truncated';
+  if (await endsInZeros(file, size)) return 'truncated';
   if (compression === 'zst') return size <= maxWalkedBytes ? zstdEnding(file, size) : 'unknown';
   if (compression !== undefined) return 'unknown';
   // Both tar and VMA consist of whole blocks. Zeros at the end of a tar archive might also be the data of a file.

@@ -1,5 +1,5 @@
 /** Reads the last bytes of an archive. */
-import { type FileHandle, open } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import { isAllZeros } from '../../../storage/copy/blocks/compare.ts';
 
 /** A tar archive ends with 1 KiB of zeros, and with up to 128 KiB more to fill its last record. */
@@ -14,7 +14,5 @@ export const readTail = (file: FileHandle, size: number, length: number): Promis
   readAt(file, Math.max(0, size - length), length);
 
 /** Returns true if the file ends in more zeros than any format pads it with, as an interrupted, preallocated copy does. */
-export async function endsInZeros(path: string): Promise<boolean> {
-  await using file = await open(path, 'r');
-  return isAllZeros(await readTail(file, (await file.stat()).size, maxZeroBytes + 1));
-}
+export const endsInZeros = async (file: FileHandle, size: number): Promise<boolean> =>
+  isAllZeros(await readTail(file, size, maxZeroBytes + 1));
