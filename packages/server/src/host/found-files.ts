@@ -4,7 +4,7 @@
  * call would block one of them.
  */
 import type { Stats } from 'node:fs';
-import { lstat } from 'node:fs/promises';
+import { lstat, opendir } from 'node:fs/promises';
 import { StringDecoder } from 'node:string_decoder';
 import { errorCode } from './files.ts';
 import { run } from './process/exec.ts';
@@ -38,9 +38,22 @@ export async function findMatching(folder: string, wanted: readonly string[]): P
   }
 }
 
+/** Returns false for a missing folder too. Asking first saves the start of a program, which blocks the daemon for several ms. */
+export async function hasEntries(folder: string): Promise<boolean> {
+  try {
+    await using entries = await opendir(folder, { bufferSize: 1 });
+    return (await entries.read()) !== null;
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '')) return false;
+    throw error;
+  }
+}
+
 /** Returns the stats of files, named by their paths. Omits those that are missing or cannot be inspected. */
-export const statFiles = (paths: readonly string[]): Promise<FoundFile[]> =>
-  find(['-files0-from', '-', '-maxdepth', '0'], '%p', { input: paths.join('\0'), okCodes: [0, 1] });
+export const statFiles = async (paths: readonly string[]): Promise<FoundFile[]> =>
+  paths.length === 0
+    ? []
+    : find(['-files0-from', '-', '-maxdepth', '0'], '%p', { input: paths.join('\0'), okCodes: [0, 1] });
 
 async function find(
   args: readonly string[],

@@ -39,6 +39,9 @@ const prepare = (db: SqliteDatabase) => ({
   all: db.prepare<[string, string], Row>(
     'SELECT name, version, read_ms, value FROM entries WHERE storage = ? AND kind = ?',
   ),
+  names: db.prepare<[string, string], [name: string]>(
+    'SELECT name FROM entries WHERE storage = ? AND kind = ?',
+  ),
   put: db.prepare<[...Key, string, number, string]>('REPLACE INTO entries VALUES (?, ?, ?, ?, ?, ?)'),
   forget: db.prepare<Key>('DELETE FROM entries WHERE storage = ? AND kind = ? AND name = ?'),
   retain: db.prepare<[storages: string, storage: string, names: string]>(
@@ -79,6 +82,11 @@ export class BackupIndex {
         return undefined;
       }
     };
+  }
+
+  /** Some of these backups may be gone, and others missing. */
+  names(kind: EntryKind): string[] {
+    return this.use(({ names }) => names.all(this.storage, kind))?.map(([name]) => name) ?? [];
   }
 
   /** `version` must have been determined before `value` was read. Without one, nothing is recorded. */

@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
-import { findMatching } from '../../../host/found-files.ts';
+import { findMatching, hasEntries } from '../../../host/found-files.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { Leftover } from '../../core/driver.ts';
 import { hasMounts, holdsReplacedVolume, stagingPrefix } from '../../sources/uploads/staging.ts';
@@ -64,7 +64,8 @@ async function find(layout: DirLayout): Promise<Found[]> {
 async function ownersOfOtherFiles(layout: DirLayout): Promise<Set<number>> {
   const disk = '.*/(vm|base)-[0-9]+-(disk|aside)-[0-9a-f]+\\.[a-z0-9]+';
   const wanted = ['-mindepth', '2', '-maxdepth', '2', '-regextype', 'posix-extended', '!', '-regex', disk];
-  const others = await findMatching(layout.folder('images'), wanted);
+  const folder = layout.folder('images');
+  const others = (await hasEntries(folder)) ? await findMatching(folder, wanted) : [];
   return new Set(
     others
       .flatMap(({ name }) => /^[1-9]\d{2,8}(?=\/)/.exec(name) ?? [])

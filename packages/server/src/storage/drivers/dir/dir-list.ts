@@ -16,7 +16,7 @@ import {
   tryParseFileName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../../host/files.ts';
-import { type FileStats, type FoundFile, findFiles } from '../../../host/found-files.ts';
+import { type FileStats, type FoundFile, findFiles, hasEntries } from '../../../host/found-files.ts';
 import type { BackupIndex } from '../../backup-index/backup-index.ts';
 import { fileVersion } from '../../backup-index/file-version.ts';
 import type { ContentType, VolumeInfo } from '../../core/driver.ts';
@@ -75,7 +75,7 @@ export class DirList {
   /** Lists all images, or only those in one guest's directory. */
   async images(vmid?: number): Promise<VolumeInfo[]> {
     const folder = vmid === undefined ? this.layout.folder('images') : this.layout.imageFolder(vmid);
-    const found = await findFiles(folder, vmid === undefined ? 2 : 1);
+    const found = (await hasEntries(folder)) ? await findFiles(folder, vmid === undefined ? 2 : 1) : [];
     const infos: VolumeInfo[] = [];
     const others: FoundImage[] = [];
     for (const { name, ...file } of found) {

@@ -1,8 +1,9 @@
 import { lstat, mkdir, mkdtemp, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { findFiles } from '../../../host/found-files.ts';
+import * as exec from '../../../host/process/exec.ts';
 import { createDirDriver } from './dir.ts';
 
 let folder: string;
@@ -43,4 +44,18 @@ test('lists a symlink to an image in the same storage but not one that points ou
     [name, 1024 * 1024],
     ['100/vm-100-disk-1.raw', 1024 * 1024],
   ]);
+});
+
+test('starts no program to list a storage without images or backups', async () => {
+  const driver = createDirDriver({ storage: 'local', type: 'dir', properties: { path: folder } });
+  await driver.activate();
+  const run = vi.spyOn(exec, 'run');
+  onTestFinished(() => run.mockRestore());
+  const searches = () => run.mock.calls.filter(([, args]) => args?.some((arg) => arg.startsWith(folder)));
+  expect(await driver.list()).toEqual([]);
+  expect(searches()).toEqual([]);
+  await driver.allocate({ vmid: 100, format: 'raw', size: 1024 * 1024 });
+  run.mockClear();
+  expect(await driver.list()).toHaveLength(1);
+  expect(searches()).toHaveLength(1);
 });

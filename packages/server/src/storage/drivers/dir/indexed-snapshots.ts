@@ -1,10 +1,9 @@
 /** Lists all deduplicated backups of a directory, and reads only the manifests that the index of backups lacks. */
-import { readdir } from 'node:fs/promises';
-import { type FoundFile, findMatching, statFiles } from '../../../host/found-files.ts';
+import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import { type FoundFile, findMatching, hasEntries, statFiles } from '../../../host/found-files.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { BackupIndex } from '../../backup-index/backup-index.ts';
 import { fileVersion } from '../../backup-index/file-version.ts';
-import { ignoreMissing } from '../../datastore/damage.ts';
 import { manifestFile } from '../../datastore/manifest.ts';
 import {
   listSnapshots,
@@ -15,6 +14,7 @@ import {
 } from '../../datastore/snapshots.ts';
 
 const maxConcurrentReads = 8;
+const guestsAndBackups = ['-mindepth', '1', '-maxdepth', '2', '-type', 'd,l'];
 
 /** Returns the same as `listSnapshots`. The backups of the guests in `reread` are read even if they are unchanged. */
 export async function listIndexedSnapshots(
@@ -22,14 +22,13 @@ export async function listIndexedSnapshots(
   index: BackupIndex,
   reread: ReadonlySet<number>,
 ): Promise<SnapshotInfo[]> {
-  const found = await findVersions(root).catch(() => undefined);
+  const found = await findVersions(root, index).catch(() => undefined);
   // The direct listing reports what is unreadable for each guest.
   if (!found) return listSnapshots(root);
-  const known = index.lookup<SnapshotInfo>('state', found.versions.size);
   const infos: SnapshotInfo[] = [];
   const unknown: string[] = [];
   for (const [name, version] of found.versions) {
-    const info = known(`backup/${name}`, version);
+    const info = found.known(`backup/${name}`, version);
     if (info && !reread.has(info.vmid)) infos.push(info);
     else if (parseSnapshotName(name)) unknown.push(name);
   }
@@ -45,33 +44,46 @@ export async function listIndexedSnapshots(
   return infos.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Returns the version of each backup directory, and the guests whose directory is a symbolic link. */
-async function findVersions(root: string) {
-  const versions = new Map<string, string | undefined>();
+/**
+ * Returns the version of each backup directory, the guests whose directory is a symbolic link, and the lookup for the
+ * versions. Naming the manifests takes a third of the time of a search that opens each directory.
+ */
+async function findVersions(root: string, index: BackupIndex) {
+  const types: string[] = [];
+  for (const type of ['vm', 'ct']) if (await hasEntries(`${root}/${type}`)) types.push(type);
+  const manifestOf = (name: string) => `${root}/${name}/${manifestFile}`;
+  // The index predicts most manifests, so the programs can all run at once, and while it is loaded.
+  const expected = new Set(
+    index
+      .names('state')
+      .filter(isDeduplicated)
+      .map((name) => name.slice('backup/'.length)),
+  );
+  const searches = Promise.all([
+    Promise.all(types.map((type) => findMatching(`${root}/${type}`, guestsAndBackups))),
+    statFiles([...expected].map(manifestOf)),
+  ]);
+  const known = index.lookup<SnapshotInfo>('state', expected.size);
+  const [entries, predicted] = await searches;
+  const folders = new Map<string, FoundFile>();
   const links: { readonly type: string; readonly vmid: number }[] = [];
-  for (const type of ['vm', 'ct']) {
-    const parent = `${root}/${type}`;
-    if (!(await readdir(parent).catch(ignoreMissing))?.length) continue;
-    const entries = await findMatching(parent, ['-mindepth', '1', '-maxdepth', '2', '-type', 'd,l']);
-    for (const { name, isFolder } of entries)
-      if (!isFolder && /^\d+$/.test(name)) links.push({ type, vmid: Number(name) });
-    const folders = entries.filter(({ name, isFolder }) => isFolder && name.includes('/'));
-    if (folders.length === 0) continue;
-    // Naming the manifests takes half the time of a search that opens each directory.
-    const manifestOf = ({ name }: FoundFile) => `${parent}/${name}/${manifestFile}`;
-    const manifests = new Map((await statFiles(folders.map(manifestOf))).map((file) => [file.name, file]));
-    for (const folder of folders) {
-      // The directory changes with the protection mark, and the manifest alone if it is overwritten in place.
-      const manifest = manifests.get(manifestOf(folder));
-      const [ofFolder, ofManifest] = [
-        fileVersion(folder.facts),
-        manifest?.isFile && fileVersion(manifest.facts),
-      ];
-      versions.set(
-        `${type}/${folder.name}`,
-        ofFolder && ofManifest ? `${ofFolder} ${ofManifest}` : undefined,
-      );
+  for (const [number, type] of types.entries())
+    for (const entry of entries[number] ?? []) {
+      const { name, isFolder } = entry;
+      if (isFolder && name.includes('/')) folders.set(`${type}/${name}`, entry);
+      else if (!isFolder && /^\d+$/.test(name)) links.push({ type, vmid: Number(name) });
     }
+  const added = await statFiles([...folders.keys()].filter((name) => !expected.has(name)).map(manifestOf));
+  const manifests = new Map([...predicted, ...added].map((file) => [file.name, file]));
+  const versions = new Map<string, string | undefined>();
+  for (const [name, folder] of folders) {
+    // The directory changes with the protection mark, and the manifest alone if it is overwritten in place.
+    const manifest = manifests.get(manifestOf(name));
+    const [ofFolder, ofManifest] = [
+      fileVersion(folder.facts),
+      manifest?.isFile && fileVersion(manifest.facts),
+    ];
+    versions.set(name, ofFolder && ofManifest ? `${ofFolder} ${ofManifest}` : undefined);
   }
-  return { versions, links };
+  return { versions, links, known };
 }
