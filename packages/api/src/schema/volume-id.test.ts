@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ParameterError, RyokanError } from '../errors.ts';
 import {
   formatImageName,
+  isPlainFileName,
   isSafeFileName,
   parseVolumeId,
   parseVolumeName,
@@ -208,4 +209,11 @@ describe('upload file names', () => {
     expect(() => uploadFileName('iso', '/')).toThrow(ParameterError);
     expect(() => uploadFileName('iso', `${'a'.repeat(300)}.iso`)).toThrow(ParameterError);
   });
+});
+
+it('limits a file name to 255 bytes, not characters', () => {
+  expect(isPlainFileName('あ'.repeat(85))).toBe(true);
+  expect(isPlainFileName(`${'あ'.repeat(85)}a`)).toBe(false);
+  expect(isPlainFileName('a'.repeat(255))).toBe(true);
+  expect(isPlainFileName('a'.repeat(256))).toBe(false);
 });

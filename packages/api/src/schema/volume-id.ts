@@ -229,7 +229,8 @@ export function isPlainFileName(file: string): boolean {
     !file.startsWith('.') &&
     file === file.trim() &&
     !forbidden.test(file) &&
-    new TextEncoder().encode(file).length <= 255
+    // Each code unit takes at most three bytes, and listings check thousands of names.
+    (file.length <= 85 || new TextEncoder().encode(file).length <= 255)
   );
 }
 
@@ -356,18 +357,16 @@ function snippet(file: string): FileName {
  * archive keeps its VMID as long as the name starts in the same way.
  */
 function parseBackupFileName(file: string): { vmid?: number; ctime?: number } {
-  const [, vmid, rest = ''] = /^vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-(.*)$/.exec(file) ?? [];
-  if (vmid === undefined) return {};
-  const match = /^(\d{4})_(\d\d)_(\d\d)-(\d\d)_(\d\d)_(\d\d)/.exec(rest);
-  if (!match) return { vmid: Number(vmid) };
-  const [year, month, day, hour, minute, second] = match.slice(1).map(Number) as [
-    number,
-    number,
-    ...number[],
-  ];
-  const time = new Date(year, month - 1, day, hour, minute, second).getTime();
-  return { vmid: Number(vmid), ctime: Math.floor(time / 1000) };
+  const match = archiveNameStart.exec(file);
+  if (!match) return {};
+  const part = (index: number) => Number(match[index]);
+  if (match[2] === undefined) return { vmid: part(1) };
+  const time = new Date(part(2), part(3) - 1, part(4), part(5), part(6), part(7)).getTime();
+  return { vmid: part(1), ctime: Math.floor(time / 1000) };
 }
+
+const archiveNameStart =
+  /^vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-(?:(\d{4})_(\d\d)_(\d\d)-(\d\d)_(\d\d)_(\d\d))?/;
 
 const standardArchiveName =
   /^backup\/vzdump-(?:qemu|lxc)-\d+-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\.(?:tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2))?)$/;

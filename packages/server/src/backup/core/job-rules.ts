@@ -75,6 +75,7 @@ export function jobRulesAt(services: Services, place: DestinationAddress): (vmid
   };
   const byDefaults = new Map<string, ReturnType<typeof ruleOf>[]>();
   const ofStorage = readRetention(retentionAt(place));
+  const restoredAt = restoreTime(store);
   return (vmid) => {
     const owner = guestOwner(store, vmid);
     const isLocal = (owner?.node ?? settings.node) === settings.node;
@@ -104,7 +105,7 @@ export function jobRulesAt(services: Services, place: DestinationAddress): (vmid
         isActive: rule.isOn && (rule.node === undefined || rule.node === owner?.node),
       })),
       ofStorage,
-      restoredAt: restoreTime(store),
+      restoredAt,
       isHere: (storage) => isHere({ kind: 'storage', storage }),
     };
   };
