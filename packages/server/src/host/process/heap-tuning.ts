@@ -25,10 +25,10 @@ export function unsetMallocTrimEnv(): void {
 const commonFlags = ['--managed-zone-memory', '--expose-gc'];
 
 /**
- * V8's young generation grows to three times the semi-space size (MB). The default of 16 is tuned for
- * compute-heavy programs. With it, a daemon with 1,000 guests would hold 40 MB more until its next compaction.
+ * V8's young generation grows to three times the semi-space size (MB), until the next compaction. With less than 16,
+ * a report on thousands of backups spends a fifth of its time moving its temporary objects.
  */
-export const daemonFlags = ['--max-semi-space-size=4', ...commonFlags];
+export const daemonFlags = ['--max-semi-space-size=16', ...commonFlags];
 /** A backup of many small files allocates quickly, and a small heap would have to be collected all the time. */
 export const workerFlags = ['--max-semi-space-size=16', '--initial-old-space-size=64', ...commonFlags];
 export const gatewayFlags = ['--max-semi-space-size=8', ...commonFlags];
