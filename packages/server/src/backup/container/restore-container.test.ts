@@ -72,7 +72,7 @@ async function restore(
   return containerRestorer.restoreVolumes(services, 100, partial(options), task);
 }
 
-describe.skipIf(process.getuid?.() !== 0)('an uncompressed archive that ends in zeros', () => {
+describe.skipIf(process.getuid?.() !== 0)('an uncompressed archive with zeros', () => {
   const config = 'rootfs: tank:subvol-100-disk-0,size=1G\n';
   const restoreAfter = (change: (archive: string) => Promise<unknown>) =>
     restore(config, 'subvol', [], [], [], {}, change);
@@ -83,6 +83,14 @@ describe.skipIf(process.getuid?.() !== 0)('an uncompressed archive that ends in 
       await truncate(archive, 1024 ** 2);
     };
     await expect(restoreAfter(zeroEnd)).rejects.toThrow('has been replaced with zeros');
+  });
+
+  test('is refused if the zeros have replaced whole files in its middle', async () => {
+    const zeroMiddle = async (archive: string) => {
+      const bytes = await readFile(archive);
+      await writeFile(archive, bytes.fill(0, bytes.indexOf('./usr/lib/x/data'), bytes.indexOf('./var/')));
+    };
+    await expect(restoreAfter(zeroMiddle)).rejects.toThrow('zeros have replaced some of its files');
   });
 
   test('is restored if the zeros are the data of its last file', async () => {

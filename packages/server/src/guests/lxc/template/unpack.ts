@@ -231,12 +231,14 @@ async function unpackTree(
   };
   // tar accepts an archive that is truncated between two files. So does a compressor behind `vzdump --stdout`.
   const checksEnd = isBackup === true && !options.content;
-  let endsWithZeros = false;
+  let [endsWithZeros, hasGap] = [false, false];
   const names = {
     path: ownStagingPath(options.scratch ?? dirname(options.archive)),
     intervalMs: countIntervalMs,
     onLine(line: string) {
       const marker = markerLine.exec(line)?.[1];
+      // Zeros that end right before a header leave tar nothing to complain about.
+      if (marker === undefined && endsWithZeros) hasGap = true;
       if (marker !== 'End of File') endsWithZeros = marker !== undefined;
       if (marker === undefined) handleLine(line, 'stdout');
     },
@@ -271,6 +273,8 @@ async function unpackTree(
     );
     if (checksEnd && !endsWithZeros)
       failOrIgnore(damagedBackup(name, msg`[backup.cutOff] it is truncated`), options);
+    if (hasGap)
+      failOrIgnore(damagedBackup(name, msg`[backup.hasGap] zeros have replaced some of its files`), options);
     options.log(msg`[lxc.unpacked] extracted ${limits.entries} files from '${name}'`);
   } catch (error) {
     if (signal?.aborted) throw error;

@@ -75,6 +75,7 @@ export const backup = {
   'backup.copyThere':
     '「{0}」はこのノードのフォルダではありません。ノード「{1}」でバックアップをコピーしてください。',
   'backup.cutOff': '途中で終わっています',
+  'backup.hasGap': '一部のファイルがゼロに置き換わっています',
   'backup.damaged':
     'バックアップが展開後の {0} バイト目で破損しています: {1}。別のバックアップをリストアしてください。',
   'backup.damagedParts': '破損: {0}',
