@@ -53,7 +53,8 @@ test.for([0, 400_000])(
 
 test.for([
   ['missing in a large project', '', 400_000],
-  ['empty', 'PASSWORD=\n', 0],
+  ['empty in a large project', 'PASSWORD=\n', 400_000],
+  ['empty after interpolation', 'PASSWORD=$UNSET\n', 0],
 ] as const)('leaves no guest behind if a required variable is %s', options, async ([, env, bytes]) => {
   await writeFiles(site.folder, {
     'bad/compose.yaml': web(`environment: ["A=\${PASSWORD:?choose one}"]`),

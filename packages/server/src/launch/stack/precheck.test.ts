@@ -65,3 +65,20 @@ it('leaves a required variable to Compose if .env or another file mentions it', 
     check({ compose, 'compose-files': gzipSync('OWNER=1').toString('base64') }),
   ).resolves.toBeUndefined();
 });
+
+it.each(['OWNER=\r\n', 'A=1\nexport OWNER=""', '# OWNER=1\n'])(
+  'refuses a required variable if .env is %j',
+  async (env) => {
+    await expect(
+      check({ compose: web(`    user: \${OWNER:?}\n`), 'compose-env': env }),
+    ).rejects.toMatchObject({
+      errors: { compose: expect.stringContaining('a value for OWNER.') },
+    });
+  },
+);
+
+it('accepts an empty value for a variable that only has to be set', async () => {
+  await expect(
+    check({ compose: web(`    user: \${OWNER?}\n`), 'compose-env': 'OWNER=\n' }),
+  ).resolves.toBeUndefined();
+});

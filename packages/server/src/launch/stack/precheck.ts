@@ -76,18 +76,21 @@ function servicesProblem(root: YAMLMap): Text | undefined {
 }
 
 /** Skips what cannot hide a `${NAME:?}`: text, an escaped dollar sign, and a variable that has no other in its default. */
-const requirements = /(?:[^$]|\$\$|\$\{[^${}?]*\})*\$\{(\w{1,100}):?\?[^${}]*\}/gy;
+const requirements = /(?:[^$]|\$\$|\$\{[^${}?]*\})*\$\{(\w{1,100})(:?)\?[^${}]*\}/gy;
 /** Compose also takes variables from its environment in the guest. */
 const guestVariables =
   /^(?:HOME|PATH|(?:OLD)?PWD|USER|LOGNAME|SHELL|SHLVL|LANG|TERM|container|(?:COMPOSE|DOCKER)_.*|.*_PROXY)$/i;
 
-function variablesProblem(document: Document, maySet: (name: string) => boolean): Text | undefined {
+/** `needsValue` is true for `${NAME:?}`, which rejects an empty value too. */
+type MaySet = (name: string, needsValue?: boolean) => boolean;
+
+function variablesProblem(document: Document, maySet: MaySet): Text | undefined {
   const missing = new Set<string>();
   visit(document, {
     Scalar(key, { value, tag }) {
       if (key === 'key' || tag) return;
-      for (const [, name = ''] of String(value).matchAll(requirements))
-        if (!guestVariables.test(name) && !maySet(name)) missing.add(name);
+      for (const [, name = '', colon] of String(value).matchAll(requirements))
+        if (!guestVariables.test(name) && !maySet(name, colon === ':')) missing.add(name);
     },
     Collection: (_key, { tag }) => (tag ? visit.SKIP : undefined),
   });
@@ -95,7 +98,7 @@ function variablesProblem(document: Document, maySet: (name: string) => boolean)
 }
 
 /** `isWhole` says that no override file completes the text. */
-function problemIn(text: string, isWhole: boolean, maySet: (name: string) => boolean): Text | undefined {
+function problemIn(text: string, isWhole: boolean, maySet: MaySet): Text | undefined {
   // Compose takes these for line breaks, as YAML 1.1 does.
   if (/\r(?!\n)|[\u0085\u2028\u2029]/.test(text)) return undefined;
   const documents = parseAllDocuments(text, {
@@ -138,7 +141,11 @@ export function assertPlausibleProject(files: ProjectFiles): void {
   const { compose, 'compose-env': env = '' } = files;
   const others = unpacked(files['compose-files']);
   if (compose === undefined || !others) return;
-  const maySet = (name: string) => [env, others].some((text) => text.includes(name));
+  // A copy of .env.example typically has its secrets empty or commented out.
+  const lines = env.split('\n').filter((line) => !line.trim().startsWith('#'));
+  const withValues = lines.filter((line) => !/^\s*(?:export\s+)?\w+=(?:""|'')?\s*$/.test(line));
+  const maySet: MaySet = (name, needsValue) =>
+    others.includes(name) || (needsValue ? withValues : lines).some((line) => line.includes(name));
   // With this variable, Compose may not read the file at all.
   if (maySet('COMPOSE_FILE')) return;
   const problem = problemIn(compose, !others.includes('compose.override.y'), maySet);
