@@ -29,7 +29,7 @@ chmod 755 init
 find . | busybox cpio -o -H newc >/mnt/output/initrd
 
 cat >/lab-init <<'END'
-export PATH=/usr/sbin:/usr/bin HOME=/root
+export PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev

@@ -93,7 +93,10 @@ blocked() { ! guest "$1" ping -c2 -i0.3 -W1 "$2" >/dev/null 2>&1 || echo "guest 
 
 # lossless VMID ADDRESS COMMAND...: prints a line if a packet is lost while the command runs.
 lossless() {
+  rm -f /lab/ping
   nsenter "--net=/run/netns/g$1" ping -q -i0.05 "$2" >/lab/ping &
+  # ping ignores SIGINT until it has printed its heading, so a command that fails at once would leave it running.
+  for _ in {1..100}; do [ -s /lab/ping ] && break; sleep 0.05; done
   "${@:3}"
   kill -INT $!
   wait $! || true
