@@ -6,11 +6,14 @@
  */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { KernelCluster, type KernelNode, switchAddress } from '../support/lab/fencing/kernel-cluster.ts';
 import { RecordedGuest } from '../support/lab/fencing/recorded-guest.ts';
 import { cephBootScript, storeCephResponses } from '../support/storage/ceph-boot-script.ts';
 import { CephCluster } from '../support/storage/ceph-cluster.ts';
+
+// In User-Mode Linux, each snapshot or rollback takes about a minute, because it starts `rbd` many times.
+vi.setConfig({ testTimeout: 900_000 });
 
 const cluster = new KernelCluster();
 const { pve2, pve3 } = cluster;
