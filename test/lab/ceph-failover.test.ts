@@ -160,6 +160,8 @@ test('never blocklists the shared client of an earlier release, whose container 
     `rbd --conf /var/lib/ryokan/run/storage/krbd/ceph.conf map guests/${containerImage}`,
   );
   const boots = await container.bootCount();
+  // In User-Mode Linux, a start can outlast the 60 s after which HA would try the other node.
+  await cluster.cli(`ha-manager set ${container.sid} --max_relocate 0`);
   // HA fences the disk before it starts the container again.
   await owner.sh(`kill -KILL $(lxc-info -P /var/lib/ryokan/run/lxc -n 101 -pH)`);
   await container.waitForBoot(boots + 1, performance.now());
