@@ -15,19 +15,34 @@ export interface CoveredDisk {
   readonly size: number;
 }
 
+/** Each scrape of the metrics asks about every guest, and an unchanged config keeps its parsed object. */
+const known: Record<GuestType, WeakMap<ConfigProperties, readonly CoveredDisk[]>> = {
+  qemu: new WeakMap(),
+  lxc: new WeakMap(),
+};
+
 /** Lists the disks of a guest on any node. Returns an empty list if its config cannot be read. */
-export function coveredDisks(store: ConfigStore, type: GuestType, node: string, vmid: number): CoveredDisk[] {
+export function coveredDisks(
+  store: ConfigStore,
+  type: GuestType,
+  node: string,
+  vmid: number,
+): readonly CoveredDisk[] {
   try {
     const properties = guestProperties(store, type, node, vmid);
-    const { included, excluded } = backupStrategies[type].writer.coverage(properties);
-    const sizeOf = (key: string) =>
-      parseSize(/(?:^|,)size=([^,]+)/.exec(properties[key] ?? '')?.[1] ?? '') ?? 0;
-    const rows = (disks: typeof included, isIncluded: boolean) =>
-      disks.map(({ key, volid }) => ({ key, volume: volid, included: isIncluded, size: sizeOf(key) }));
-    return [...rows(included, true), ...rows(excluded, false)];
+    return known[type].getOrInsertComputed(properties, () => disksIn(type, properties));
   } catch {
     return [];
   }
+}
+
+function disksIn(type: GuestType, properties: ConfigProperties): CoveredDisk[] {
+  const { included, excluded } = backupStrategies[type].writer.coverage(properties);
+  const sizeOf = (key: string) =>
+    parseSize(/(?:^|,)size=([^,]+)/.exec(properties[key] ?? '')?.[1] ?? '') ?? 0;
+  const rows = (disks: typeof included, isIncluded: boolean) =>
+    disks.map(({ key, volid }) => ({ key, volume: volid, included: isIncluded, size: sizeOf(key) }));
+  return [...rows(included, true), ...rows(excluded, false)];
 }
 
 export const coveredBytes = (store: ConfigStore, type: GuestType, node: string, vmid: number): number =>
