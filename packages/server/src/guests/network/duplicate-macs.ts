@@ -1,6 +1,7 @@
 /** Health check for running guests that have the same MAC address. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { msg } from '@ryokan/api/text.ts';
+import { withPreloadedGuests } from '../../config-store/preloaded.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import { isOn } from '../../network/firewall/compile-chain.ts';
@@ -29,9 +30,10 @@ export const duplicateMacsCheck = (
   canCheck: () => !hasOfflineGuests(),
   async run() {
     const devices: Device[] = [];
+    const view = withPreloadedGuests(store);
     for (const [index, vmid] of running().entries()) {
       if (index % guestsPerTurn === 0) await nextTurn();
-      devices.push(...connectedDevices(store, vmid));
+      devices.push(...connectedDevices(view, vmid));
     }
     return [...Map.groupBy(devices, ({ mac }) => mac)].flatMap(([mac, same]) => findingsOf(mac, same));
   },
