@@ -15,6 +15,7 @@ import { folderApprovalWrites } from '../../../config-store/documents/approvals.
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type ConfigStore, update, type Write } from '../../../config-store/store.ts';
 import { parseKeyFile, parseMasterKey } from '../../datastore/data-key.ts';
+import { kernelHasNfs } from '../../drivers/network/nfs-images.ts';
 import { reservationOption, usesReservations } from '../../hardware/san/reservations.ts';
 import { followMountOption, prepareNewFolder } from '../activation/accept-disk.ts';
 import { isDiskAbsent } from '../activation/own-file-system.ts';
@@ -146,6 +147,8 @@ export async function createDefinition(
       });
     }
   }
+  // QEMU's own NFS client cannot store backups, so a storage that accepted them would be unusable.
+  if (typeName === 'nfs' && !kernelHasNfs()) properties.content ??= 'images';
   properties.content ??= newStorageContent(type).join(',') || 'none';
   const config: StorageConfig = { storage, type: typeName, properties };
   assertSafePath(config);
