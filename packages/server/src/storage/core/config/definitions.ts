@@ -15,8 +15,8 @@ import { folderApprovalWrites } from '../../../config-store/documents/approvals.
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type ConfigStore, update, type Write } from '../../../config-store/store.ts';
 import { parseKeyFile, parseMasterKey } from '../../datastore/data-key.ts';
-import { kernelHasNfs } from '../../drivers/network/nfs-images.ts';
 import { reservationOption, usesReservations } from '../../hardware/san/reservations.ts';
+import { kernelHasNfs } from '../../tools/nfs/kernel-client.ts';
 import { followMountOption, prepareNewFolder } from '../activation/accept-disk.ts';
 import { isDiskAbsent } from '../activation/own-file-system.ts';
 import type { StorageConfig } from '../driver.ts';

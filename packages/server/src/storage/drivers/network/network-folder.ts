@@ -13,12 +13,13 @@ import type { LayeredSnapshots, QemuBlockSource } from '../../core/block-layers.
 import type { DriverHost, StorageCapabilities, StorageConfig, StorageDriver } from '../../core/driver.ts';
 import { keysOf } from '../../datastore/data-key.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
+import { kernelHasNfs } from '../../tools/nfs/kernel-client.ts';
 import { createDirDriver } from '../dir/dir.ts';
 import type { AdoptingTask } from '../dir/dir-adopt.ts';
 import { cephFsMount } from './cephfs-mount.ts';
 import { cifsMount, type NetworkMount, nfsMount } from './network-mount.ts';
 import { FolderProcess, type RemoteMethod } from './network-process.ts';
-import { createNfsImagesDriver, kernelHasNfs } from './nfs-images.ts';
+import { createNfsImagesDriver } from './nfs-images.ts';
 
 export function createNfsDriver(config: StorageConfig, host: DriverHost): StorageDriver {
   const onlyDisks = splitList(config.properties.content ?? 'images')

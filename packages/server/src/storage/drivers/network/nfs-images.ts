@@ -5,8 +5,6 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import { release } from 'node:os';
 import { posix } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -44,13 +42,6 @@ import { stagingPrefix } from '../../sources/uploads/staging.ts';
 import { NfsClient, type NfsEntry, NfsError } from '../../tools/nfs/client.ts';
 import { notFound } from '../dir/dir-files.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
-
-/** Returns true if the kernel supports NFS, either already loaded or as an available module. */
-export function kernelHasNfs(): boolean {
-  if (/\tnfs4?$/m.test(readFileSync('/proc/filesystems', 'utf8'))) return true;
-  const modules = `/lib/modules/${release()}/modules.dep`;
-  return existsSync(modules) && /\/nfs\.ko/.test(readFileSync(modules, 'utf8'));
-}
 
 export const createNfsImagesDriver = (config: StorageConfig): StorageDriver =>
   withVolumeRules(config.storage, new NfsImages(config));
