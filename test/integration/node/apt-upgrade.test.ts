@@ -31,7 +31,9 @@ test('apt upgrade installs this build over the previous release and keeps a VM r
   });
   onTestFinished(() => system.stop());
 
-  // Debian's repositories are unreachable from this system.
+  // The previous release needs Debian's Node.js. Only this command can reach Debian's repositories.
+  const installNodeJs = 'apt-get update -q && apt-get install -q -y --no-install-recommends nodejs';
+  await system.run(['sh', '-c', installNodeJs], { hostNetwork: true, timeout: 600_000 });
   await system.shell('rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*');
   await system.shell(
     'apt-get install -y /old/*.deb; qm create 100 --memory 32 --scsi0 local:0.01; qm start 100',

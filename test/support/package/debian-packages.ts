@@ -1,5 +1,15 @@
 /** Builds the Debian packages for a test, and a later version of them. */
-import { chmod, copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import {
+  appendFile,
+  chmod,
+  copyFile,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -38,13 +48,22 @@ export async function buildNextVersion(folder: string): Promise<void> {
   await run('dpkg-deb', ['-Znone', '--build', tree, join(folder, 'next.deb')]);
 }
 
+/** Without this rule, 0.3.0 cannot be packaged on a machine that has the libraries of a newer compiler. */
+async function preferDebianLibraries(checkout: string): Promise<void> {
+  const rules = join(checkout, 'packaging/debian/rules');
+  if ((await readFile(rules, 'utf8')).includes('override_dh_shlibdeps')) return;
+  await appendFile(rules, '\noverride_dh_shlibdeps:\n\tdh_shlibdeps -l/usr/lib/x86_64-linux-gnu\n');
+}
+
 /** Returns a cached folder with the packages of an earlier release, as that release builds them. */
 export function oldPackages(commit: string): Promise<string> {
   return cachedAsset(testCacheDir(), {
     name: `packages-${commit.slice(0, 7)}`,
     inputs: { revision: 1, commit },
     async build(target) {
-      const folder = await buildPackages(await oldRelease(testCacheDir(), commit));
+      const checkout = await oldRelease(testCacheDir(), commit);
+      await preferDebianLibraries(checkout);
+      const folder = await buildPackages(checkout);
       try {
         const repository = join(folder, 'repository');
         for (const name of await readdir(repository))
