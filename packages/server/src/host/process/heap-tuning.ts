@@ -25,8 +25,8 @@ export function unsetMallocTrimEnv(): void {
 const commonFlags = ['--managed-zone-memory', '--expose-gc'];
 
 /**
- * V8's young generation grows to three times the semi-space size (MB), until the next compaction. With less than 16,
- * a report on thousands of backups spends a fifth of its time moving its temporary objects.
+ * V8's young generation grows to three times the semi-space size (MB), until the next compaction. With 4 instead of 16,
+ * a report on thousands of backups needs about a quarter more CPU time.
  */
 export const daemonFlags = ['--max-semi-space-size=16', ...commonFlags];
 /** A backup of many small files allocates quickly, and a small heap would have to be collected all the time. */

@@ -46,7 +46,7 @@ export async function listIndexedSnapshots(
 
 /**
  * Returns the version of each backup directory, the guests whose directory is a symbolic link, and the lookup for the
- * versions. Naming the manifests takes a third of the time of a search that opens each directory.
+ * versions. Naming the manifests takes half the time of a search that opens each directory.
  */
 async function findVersions(root: string, index: BackupIndex) {
   const types: string[] = [];
