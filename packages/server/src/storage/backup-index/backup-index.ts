@@ -31,6 +31,20 @@ const schema = `
 type Key = [storage: string, kind: string, name: string];
 type Row = [name: string, version: string, readMs: number, value: string];
 
+interface Entry {
+  readonly version: string;
+  readonly readMs: number;
+  readonly value: unknown;
+}
+
+function entryOf([, version, readMs, text]: Row): Entry | undefined {
+  try {
+    return { version, readMs, value: JSON.parse(text) };
+  } catch {
+    return undefined;
+  }
+}
+
 const prepare = (db: SqliteDatabase) => ({
   db,
   one: db.prepare<Key, Row>(
@@ -39,9 +53,10 @@ const prepare = (db: SqliteDatabase) => ({
   all: db.prepare<[string, string], Row>(
     'SELECT name, version, read_ms, value FROM entries WHERE storage = ? AND kind = ?',
   ),
-  names: db.prepare<[string, string], [name: string]>(
-    'SELECT name FROM entries WHERE storage = ? AND kind = ?',
-  ),
+  /** Changes with each write of another connection. */
+  dataVersion: db.prepare<[], [number]>('PRAGMA data_version'),
+  /** The entries that were loaded at once, by storage and kind, and by name. */
+  loaded: { dataVersion: 0, tables: new Map<string, Map<string, Entry | undefined>>() },
   put: db.prepare<[...Key, string, number, string]>('REPLACE INTO entries VALUES (?, ?, ?, ?, ?, ?)'),
   forget: db.prepare<Key>('DELETE FROM entries WHERE storage = ? AND kind = ? AND name = ?'),
   retain: db.prepare<[storages: string, storage: string, names: string]>(
@@ -67,39 +82,42 @@ export class BackupIndex {
     this.file = dataFolder === undefined ? undefined : dataPaths(dataFolder).backupIndex;
   }
 
-  /** `expectedCount` is the number of lookups that will follow. Many of them share one query. */
+  /** `expectedCount` is the number of lookups that will follow. Many of them share one query, and the values that they return. */
   lookup<Value>(kind: EntryKind, expectedCount = 1): IndexLookup<Value> {
-    const rows = expectedCount > 200 ? this.use(({ all }) => all.all(this.storage, kind)) : undefined;
-    const loaded = rows && new Map(rows.map((row) => [row[0], row]));
+    const table = expectedCount > 200 ? this.table(kind) : undefined;
+    const read = (name: string) => {
+      const row = this.use(({ one }) => one.get(this.storage, kind, name));
+      return row && entryOf(row);
+    };
     return (name, version) => {
       if (version === undefined) return undefined;
-      const row = loaded ? loaded.get(name) : this.use(({ one }) => one.get(this.storage, kind, name));
-      if (row?.[1] !== version) return undefined;
-      if (kind === 'state' && Math.abs(Date.now() - row[2]) > maxStateAgeMs) return undefined;
-      try {
-        return JSON.parse(row[3]) as Value;
-      } catch {
-        return undefined;
-      }
+      const entry = table ? table.get(name) : read(name);
+      if (entry?.version !== version) return undefined;
+      if (kind === 'state' && Math.abs(Date.now() - entry.readMs) > maxStateAgeMs) return undefined;
+      return entry.value as Value;
     };
   }
 
   /** Some of these backups may be gone, and others missing. */
   names(kind: EntryKind): string[] {
-    return this.use(({ names }) => names.all(this.storage, kind))?.map(([name]) => name) ?? [];
+    return [...(this.table(kind)?.keys() ?? [])];
   }
 
   /** `version` must have been determined before `value` was read. Without one, nothing is recorded. */
   record(kind: EntryKind, name: string, version: string | undefined, value: unknown): void {
     if (version === undefined) return;
-    this.write(
-      ({ put }) => put.run(this.storage, kind, name, version, Date.now(), JSON.stringify(value)),
-      true,
-    );
+    this.write(({ put, loaded }) => {
+      const row: Row = [name, version, Date.now(), JSON.stringify(value)];
+      put.run(this.storage, kind, ...row);
+      loaded.tables.get(this.tableKey(kind))?.set(name, entryOf(row));
+    }, true);
   }
 
   forget(kind: EntryKind, name: string): void {
-    this.write(({ forget }) => forget.run(this.storage, kind, name));
+    this.write(({ forget, loaded }) => {
+      forget.run(this.storage, kind, name);
+      loaded.tables.get(this.tableKey(kind))?.delete(name);
+    });
   }
 
   /** Drops the entries of removed backups and storages, at most once an hour. `backups` is a complete listing. */
@@ -108,7 +126,26 @@ export class BackupIndex {
     if (performance.now() < (nextCleanupMs.get(key) ?? 0)) return;
     nextCleanupMs.set(key, performance.now() + cleanupIntervalMs);
     const names = JSON.stringify(backups.map(({ name }) => name));
-    this.write(({ retain }) => retain.run(JSON.stringify(storages()), this.storage, names));
+    this.write(({ retain, loaded }) => {
+      if (retain.run(JSON.stringify(storages()), this.storage, names) > 0) loaded.tables.clear();
+    });
+  }
+
+  /** Returns all entries of a kind. They stay in memory until another process writes to the index. */
+  private table(kind: EntryKind): ReadonlyMap<string, Entry | undefined> | undefined {
+    return this.use(({ all, dataVersion, loaded }) => {
+      const [current = 0] = dataVersion.get() ?? [];
+      if (current !== loaded.dataVersion) loaded.tables.clear();
+      loaded.dataVersion = current;
+      return loaded.tables.getOrInsertComputed(
+        this.tableKey(kind),
+        () => new Map(all.all(this.storage, kind).map((row) => [row[0], entryOf(row)])),
+      );
+    });
+  }
+
+  private tableKey(kind: EntryKind): string {
+    return `${this.storage} ${kind}`;
   }
 
   private write(work: (connection: Connection) => unknown, creates = false): void {
