@@ -135,10 +135,15 @@ export const withAdoptedUid = (
 ): ConfigProperties =>
   assignUid(properties, uid !== undefined && vmidWithUid(store, uid) === undefined ? uid : undefined);
 
+/** Reports ask for every guest, several times. The properties of an unchanged config are the same object. */
+const identities = new WeakMap<ConfigProperties, GuestIdentity>();
+
 /** Returns the identity of the guest that has this VMID on any node, or undefined if there is none. */
 export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity | undefined {
   const owner = guestOwner(store, vmid);
-  return owner && identityOf(guestProperties(store, owner.type, owner.node, vmid));
+  return (
+    owner && identities.getOrInsertComputed(guestProperties(store, owner.type, owner.node, vmid), identityOf)
+  );
 }
 
 /** Returns the time in ms at which the guest with this VMID got its uid, or 0 if that is unknown. */
