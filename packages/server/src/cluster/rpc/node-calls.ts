@@ -45,19 +45,19 @@ export interface NodeCall {
 const timeoutMs = 30_000;
 
 /**
- * Keep-alive agents, keyed by the other node's fingerprint. Tasks poll other nodes frequently, and a TLS
+ * Keep-alive agents, keyed by the other node's name. Tasks poll other nodes frequently, and a TLS
  * handshake takes longer than the request itself.
  */
 const agents = new Map<string, { readonly key: string; readonly agent: PeerHttpsAgent }>();
 
-function agentFor(node: NodeAddress, identity: NodeIdentity): PeerHttpsAgent {
+function agentFor(name: string, node: NodeAddress, identity: NodeIdentity): PeerHttpsAgent {
   const { address, address1 = '', port, fingerprint } = node;
-  const key = [address, address1, port, identity.cert].join(' ');
-  const cached = agents.get(fingerprint);
+  const key = [address, address1, port, fingerprint, identity.cert].join(' ');
+  const cached = agents.get(name);
   if (cached?.key === key) return cached.agent;
   cached?.agent.destroy();
   const agent = new PeerHttpsAgent(node, { identity, connectTimeout: nodeConnectTimeoutMs, keepAlive: true });
-  agents.set(fingerprint, { key, agent });
+  agents.set(name, { key, agent });
   return agent;
 }
 
@@ -89,7 +89,7 @@ export async function callNode(
     timeout: timeoutMs,
     identity,
     // A request on a reused connection may be retried, so reuse connections only where that is safe.
-    ...(method === 'GET' || isNext ? { agent: agentFor(member, identity) } : {}),
+    ...(method === 'GET' || isNext ? { agent: agentFor(node, member, identity) } : {}),
     ...(signal ? { signal } : {}),
   });
   return dataOf(response, node);
