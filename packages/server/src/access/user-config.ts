@@ -17,6 +17,7 @@ import { builtinRoles, type Privilege, privileges } from '@ryokan/api/privileges
 import { checkFormat, splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { fileLines, type LineProblem, normalizeBoolean } from '../config-store/documents/file-text.ts';
+import { boundedCache } from '../util/bounded-cache.ts';
 import { normalizeAclPath } from './acl-path.ts';
 
 interface Extensible {
@@ -405,10 +406,12 @@ function decode(text = ''): string {
   }
 }
 
-let lastParsed: { readonly text: string; readonly config: UserConfigView } | undefined;
+/** A dry run compares the text before a change with the one after it. */
+const parsedTexts = boundedCache<string, UserConfigView>(2);
 
-/** Like `parseUserConfig`, for readers. The checks of a commit and the requests after it share one result. */
+/** Like `parseUserConfig`, for readers. A dry run, the checks of a commit and the requests after it share one result. */
 export function viewOfUserConfig(text: string): UserConfigView {
-  if (lastParsed?.text !== text) lastParsed = { text, config: parseUserConfig(text) };
-  return lastParsed.config;
+  const config = parsedTexts.get(text) ?? parseUserConfig(text);
+  parsedTexts.set(text, config);
+  return config;
 }

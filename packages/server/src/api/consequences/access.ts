@@ -1,7 +1,7 @@
 /** Lists the users, tokens, groups, roles, pools and permissions that a change of user.cfg removes. */
 import type { ConsequenceKind } from '@ryokan/api/dry-run/consequences.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { parseUserConfig, ruleKey, type UserConfigView } from '../../access/user-config.ts';
+import { ruleKey, type UserConfigView, viewOfUserConfig } from '../../access/user-config.ts';
 import type { DocumentChange, PlannedConsequence } from '../../config-store/dry-run.ts';
 
 /** The privilege with which GET /access/acl and GET /access/users list everything. */
@@ -11,30 +11,35 @@ export const userName = (id: string) => msg`[consequence.user] user '${id}'`;
 export const groupName = (id: string) => msg`[consequence.group] group '${id}'`;
 export const poolName = (id: string) => msg`[consequence.pool] pool '${id}'`;
 
-export function accessConsequences({ before, after }: DocumentChange): PlannedConsequence[] {
-  const keyOf = ({ kind, id }: PlannedConsequence) => `${kind} ${id}`;
-  const remaining = new Set([...entriesOf(parseUserConfig(after ?? ''))].map(keyOf));
-  return [...entriesOf(parseUserConfig(before ?? ''))].filter((entry) => !remaining.has(keyOf(entry)));
-}
+export const accessConsequences = ({ before, after }: DocumentChange): PlannedConsequence[] => [
+  ...removedEntries(viewOfUserConfig(before ?? ''), viewOfUserConfig(after ?? '')),
+];
+
+const missingKeys = (before: ReadonlyMap<string, unknown>, after: ReadonlyMap<string, unknown> | undefined) =>
+  before.keys().filter((key) => !after?.has(key));
 
 /** A caller can remove only the accounts, groups, roles and pools that it manages, but their permissions are anywhere. */
-function* entriesOf(config: UserConfigView): Generator<PlannedConsequence> {
+function* removedEntries(before: UserConfigView, after: UserConfigView): Generator<PlannedConsequence> {
   const entry = (kind: ConsequenceKind, id: string, name: AnyText) =>
     ({ action: 'delete', kind, id, name }) as const;
-  for (const [id, { tokens }] of config.users) {
-    yield entry('user', id, userName(id));
-    for (const token of [...tokens.keys()].map((name) => `${id}!${name}`))
+  for (const [id, { tokens }] of before.users) {
+    if (!after.users.has(id)) yield entry('user', id, userName(id));
+    for (const token of missingKeys(tokens, after.users.get(id)?.tokens).map((name) => `${id}!${name}`))
       yield entry('token', token, msg`[consequence.token] API token '${token}'`);
   }
-  for (const id of config.groups.keys()) yield entry('group', id, groupName(id));
-  for (const id of config.roles.keys()) yield entry('role', id, msg`[consequence.role] role '${id}'`);
-  for (const id of config.pools.keys()) yield entry('pool', id, poolName(id));
-  for (const [path, { users, groups, tokens }] of config.acl) {
-    const ofGroups = [...groups].map(([id, roles]) => [`@${id}`, roles] as const);
-    for (const [subject, roles] of [...users, ...tokens, ...ofGroups])
-      for (const role of roles.keys()) {
-        const name = msg`[consequence.permission] the role ${role} of '${subject}' on ${path}`;
-        yield { ...entry('permission', ruleKey(path, subject, role), name), visibleWith: { aclPath: path } };
-      }
-  }
+  for (const id of missingKeys(before.groups, after.groups)) yield entry('group', id, groupName(id));
+  for (const id of missingKeys(before.roles, after.roles))
+    yield entry('role', id, msg`[consequence.role] role '${id}'`);
+  for (const id of missingKeys(before.pools, after.pools)) yield entry('pool', id, poolName(id));
+  for (const [path, rules] of before.acl)
+    for (const kind of ['users', 'tokens', 'groups'] as const)
+      for (const [id, roles] of rules[kind])
+        for (const role of missingKeys(roles, after.acl.get(path)?.[kind].get(id))) {
+          const subject = kind === 'groups' ? `@${id}` : id;
+          const name = msg`[consequence.permission] the role ${role} of '${subject}' on ${path}`;
+          yield {
+            ...entry('permission', ruleKey(path, subject, role), name),
+            visibleWith: { aclPath: path },
+          };
+        }
 }

@@ -2,7 +2,7 @@
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig, userCfg } from '../../access/access-documents.ts';
 import { poolOf } from '../../access/pools.ts';
-import { parseUserConfig } from '../../access/user-config.ts';
+import { viewOfUserConfig } from '../../access/user-config.ts';
 import { jobSectionType, selectionIn, selectionOf } from '../../backup/core/job-selection.ts';
 import type { DocumentChange, PlannedConsequence } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -15,7 +15,7 @@ import { isEnabled, jobs } from '../../tasks/jobs/jobs.ts';
 export function lostBackupJobs(store: ConfigStore, changes: readonly DocumentChange[]): PlannedConsequence[] {
   const texts = new Map(changes.map(({ path, after }) => [path, after]));
   const users = readUserConfig(store);
-  const usersAfter = texts.has(userCfg) ? parseUserConfig(texts.get(userCfg) ?? '') : users;
+  const usersAfter = texts.has(userCfg) ? viewOfUserConfig(texts.get(userCfg) ?? '') : users;
   const moved = [...users.pools].flatMap(([pool, { vms }]) =>
     [...vms].filter((vmid) => !usersAfter.pools.get(pool)?.vms.has(vmid)),
   );
