@@ -36,11 +36,12 @@ afterAll(async () => {
 });
 
 /** Creates a class with one member, whose login is the name of the class. */
-async function createClass(name: string, options: Readonly<Record<string, number>> = {}) {
+async function createClass(name: string, options: Readonly<Record<string, number>> = {}, outcome = 'OK') {
   const poolid = `school/${name}`;
   const roster = Buffer.from(`login\n${name}\n`).toString('base64');
   const plan = { poolid, roster, image: '900', 'allow-create': 1, ...options };
-  await teacher.run('POST', `${node.path}/classes`, plan);
+  const end = await teacher.waitForTask(await teacher.call<string>('POST', `${node.path}/classes`, plan));
+  expect(end.exitstatus).toBe(outcome);
   const currentVmid = async () =>
     (await teacher.call<ClassMemberRow[]>('GET', '/cluster/classes/members', { poolid }))[0]?.guests[0]?.vmid;
   const act = (action: string) => teacher.run('POST', `${node.path}/classes/${action}`, { poolid });
@@ -199,7 +200,7 @@ test('resumes a paused VM when the class is started', async () => {
 });
 
 test('refers to the teacher if the end date of a member has passed', async () => {
-  const { vmid } = await createClass('over', { end: 1 });
+  const { vmid } = await createClass('over', { end: 1 }, 'WARNINGS: 1');
   await expect(teacher.run('POST', `${node.path}/qemu/${vmid}/status/start`)).rejects.toThrow(
     'The teacher of the class',
   );
