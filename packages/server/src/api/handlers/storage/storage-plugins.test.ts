@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import * as kernelClient from '../../../storage/tools/nfs/kernel-client.ts';
 import { describeStorageType } from './storage-plugins.ts';
 
 test('describes the content types and the required, fixed and secret options of a storage type', () => {
@@ -19,4 +20,12 @@ test('describes the content types and the required, fixed and secret options of 
 
 test('rejects an unknown storage type', () => {
   expect(() => describeStorageType('constructor')).toThrow();
+});
+
+test.each([
+  [true, ['images', 'backup']],
+  [false, ['images']],
+])('proposes backups for NFS only if the kernel can mount it (%s)', (hasNfs, content) => {
+  using _ = vi.spyOn(kernelClient, 'kernelHasNfs').mockReturnValue(hasNfs);
+  expect(describeStorageType('nfs').content.default).toEqual(content);
 });

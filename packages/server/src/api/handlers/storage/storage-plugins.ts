@@ -11,10 +11,10 @@ import {
   allStorageOptions,
   storageTypes as builtinTypes,
   isFixedOption,
-  newStorageContent,
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
+import { newContentOnThisNode } from '../../../storage/core/config/definitions.ts';
 import { requireStorageType, storageTypes } from '../../../storage/core/registry.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -34,7 +34,7 @@ export function storagePluginHandlers(table: HandlerTable): void {
 const optionSchemas: Readonly<Record<string, TSchema>> = allStorageOptions;
 
 export function describeStorageType(type: string): ResultOf<typeof storagePluginRead> {
-  const { options, required, content, defaultContent } = requireStorageType(storageTypes, type);
+  const { options, required, content } = requireStorageType(storageTypes, type);
   const schema = options.map((option) => [
     option,
     {
@@ -46,7 +46,7 @@ export function describeStorageType(type: string): ResultOf<typeof storagePlugin
     type,
     origin: Object.hasOwn(builtinTypes, type) ? 'builtin' : 'custom',
     'display-name': storageTypeInfo(type)?.title ?? type,
-    content: { supported: [...content], default: newStorageContent({ defaultContent, options }) },
+    content: { supported: [...content], default: newContentOnThisNode(type) },
     schema: Object.fromEntries(schema),
   };
 }

@@ -125,6 +125,12 @@ function assertMasterKeyHasEncryptionKey({ properties }: StorageConfig): void {
   });
 }
 
+/** Like `newStorageContent`. Without the kernel's NFS client, QEMU's is used, which cannot store backups. */
+export const newContentOnThisNode = (typeName: string): string[] =>
+  typeName === 'nfs' && !kernelHasNfs()
+    ? ['images']
+    : newStorageContent(requireStorageType(storageTypes, typeName));
+
 /**
  * Creates a storage definition. If the storage is enabled on this node, first checks that it works.
  * `prepareBackend` runs before that check, once the definition is known to be valid.
@@ -147,9 +153,7 @@ export async function createDefinition(
       });
     }
   }
-  // QEMU's own NFS client cannot store backups, so a storage that accepted them would be unusable.
-  if (typeName === 'nfs' && !kernelHasNfs()) properties.content ??= 'images';
-  properties.content ??= newStorageContent(type).join(',') || 'none';
+  properties.content ??= newContentOnThisNode(typeName).join(',') || 'none';
   const config: StorageConfig = { storage, type: typeName, properties };
   assertSafePath(config);
   assertNoReservations(config);
