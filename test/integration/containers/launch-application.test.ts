@@ -46,13 +46,15 @@ test('launches with variables and volumes, reports a newer image, and reuses the
   await cli('pct destroy 100 --force 1');
   expect((await readdir(templates())).filter((name) => name.startsWith('db_1-'))).toHaveLength(2);
 
-  // A limited user cannot pull, but can launch what an administrator has pulled.
+  // A limited user cannot pull, but can launch what an administrator has pulled with a shared login.
   await cli('pveum user add dev@pve --password secret-enough');
   await cli('pveum acl modify / --users dev@pve --roles PVEVMAdmin,PVEDatastoreUser,PVESDNUser');
   const user = await logIn(lab.node.url, 'dev@pve', 'secret-enough');
   const launch = (params: object) =>
     user.run('POST', `${lab.node.path}/launch`, { name: 'web', disk: 1, ...params });
   await expect(launch({ image, refresh: 1 })).rejects.toThrow(/Sys.AccessNetwork/);
+  await expect(launch({ image })).rejects.toThrow('is a private image');
+  await cli(`registry set ${registry.host} --shared`);
   await registry.stop();
   await launch({ image });
   expect(await lab.inside(100, 'wget -qO- 127.0.0.1')).toContain('nginx is running');
