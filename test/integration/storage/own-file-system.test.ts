@@ -1,8 +1,10 @@
 /** Folder storages without options, whose disks are unmounted, swapped and moved. */
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { OwnFileSystem } from '../../../packages/server/src/storage/core/activation/own-file-system.ts';
+import { createDirDriver } from '../../../packages/server/src/storage/drivers/dir/dir.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
@@ -76,6 +78,35 @@ test('rotates prepared backup disks at one mount point, and refuses other disks'
   await backUp('rotated');
   await plug('a');
   await backUp('rotated');
+});
+
+test('neither writes to nor accepts what replaces its disk in the middle of an activation', async () => {
+  const { point, path, plug, unplug } = await mountPoint();
+  const driverOf = (storage: string) => {
+    const dataFolder = join(point, '../data');
+    const config = { storage, type: 'dir', properties: { path, content: 'backup' } };
+    return createDirDriver(config, { node: { dataFolder, stateFolder: join(dataFolder, storage) } });
+  };
+  await plug('other');
+  await driverOf('other').activate();
+  await plug('a');
+  const driver = driverOf('own');
+  await driver.activate();
+  const { activate } = OwnFileSystem.prototype;
+  using spy = vi.spyOn(OwnFileSystem.prototype, 'activate');
+  const afterCheck = (change: () => Promise<unknown>) =>
+    spy.mockImplementationOnce(function (this: OwnFileSystem, prepareRoot) {
+      return activate.call(this, () => change().then(prepareRoot));
+    });
+
+  afterCheck(unplug);
+  await expect(driver.activate()).rejects.toThrow();
+  expect(await readdir(point)).toEqual([]);
+
+  await plug('a');
+  afterCheck(() => plug('other'));
+  await driver.activate();
+  await expect(driver.status()).rejects.toThrow('is not the one');
 });
 
 test("moves guests' disks to another disk or to the system disk only on request", async () => {

@@ -61,20 +61,25 @@ export class OwnFileSystem {
    * only for that `content`, so that guests can start without it.
    */
   async assertPresent(content?: ContentType): Promise<void> {
+    await this.check(content);
+  }
+
+  /** Like `assertPresent`. Returns the marker of the disk that has passed, if it was read. */
+  private async check(content?: ContentType): Promise<string | undefined> {
     await this.assertRequiredMount();
-    if (this.node.stateFolder === undefined) return;
+    if (this.node.stateFolder === undefined) return undefined;
     const places: Place[] = content === 'backup' ? ['root', 'images', 'backup'] : ['root', 'images'];
     const record = this.record();
-    if (!record) return this.assertNoMountExpected(places);
-    const points = places.flatMap((place) => record.mounts?.[place] ?? []);
-    if (points.length === 0) return;
+    if (!record) await this.assertNoMountExpected(places);
+    const points = places.flatMap((place) => record?.mounts?.[place] ?? []);
+    if (!record || points.length === 0) return undefined;
     // This access comes first, because it triggers an automounter.
     const marker = await readMarker(this.layout.root);
     const mounts = await readMounts();
     const absent = points.find((point) => !mounts.some((mount) => mount.point === point));
     if (absent !== undefined) throw this.notMounted(absent);
-    if (record.marker === undefined || marker === record.marker) return;
-    if (await this.isRotatedDisk(record, marker)) return;
+    if (record.marker === undefined || marker === record.marker) return marker;
+    if (await this.isRotatedDisk(record, marker)) return marker;
     const point = record.mounts?.root ?? this.layout.root;
     throw offline(
       point,
@@ -82,8 +87,15 @@ export class OwnFileSystem {
     );
   }
 
-  /** Records the present file system. Call it after `assertPresent`, once the storage's folder exists. */
-  async remember(): Promise<void> {
+  /** Checks like `assertPresent`, lets `prepareRoot` create the storage's folder, and records the file system. */
+  async activate(prepareRoot: () => Promise<unknown>): Promise<void> {
+    const checkedMarker = await this.check();
+    await prepareRoot();
+    await this.remember(checkedMarker);
+  }
+
+  /** Reading the marker again would accept any disk that has been swapped in since the check. */
+  private async remember(checkedMarker: string | undefined): Promise<void> {
     const { stateFolder, dataFolder } = this.node;
     if (stateFolder === undefined || dataFolder === undefined) return;
     const before = this.record();
@@ -108,7 +120,7 @@ export class OwnFileSystem {
     const path = this.layout.root;
     const marker =
       root && !isRamDisk(root)
-        ? ((await readMarker(path)) ?? (await createMarker(path, this.storage)))
+        ? (checkedMarker ?? (await readMarker(path)) ?? (await createMarker(path, this.storage)))
         : undefined;
     const formerMarkers = markersOf(before).filter((former) => former !== marker);
     const record = { path, mounts, ...(marker ? { marker } : {}), formerMarkers };

@@ -4,7 +4,7 @@
  */
 
 import { constants, type Stats } from 'node:fs';
-import { chmod, lchown, link, lstat, open, readdir, realpath, rename, unlink } from 'node:fs/promises';
+import { chmod, lchown, link, lstat, open, readdir, realpath, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, sep } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
@@ -61,6 +61,22 @@ export function exists(volume: string): RyokanError {
  */
 export async function makeFolder(root: string, path: string, mode: number): Promise<void> {
   const firstCreated = await makeFolders(path, mode);
+  await assertFolderInside(root, path);
+  if (firstCreated === undefined) return;
+  // `firstCreated` is the topmost new directory. Set the mode on every new level, such as both template/ and
+  // template/iso.
+  for (let directory = path; directory.length >= firstCreated.length; directory = dirname(directory))
+    await chmod(directory, mode);
+}
+
+/** Omits the folders that cannot be inspected. It makes one call at a time, because a share may hang. */
+export async function existingFolders(paths: readonly string[]): Promise<Set<string>> {
+  const found = new Set<string>();
+  for (const path of paths) if ((await stat(path).catch(() => undefined))?.isDirectory()) found.add(path);
+  return found;
+}
+
+export async function assertFolderInside(root: string, path: string): Promise<void> {
   const [realRoot, real] = await Promise.all([realpath(root), realpath(path)]);
   if (real !== realRoot && !real.startsWith(realRoot.endsWith(sep) ? realRoot : realRoot + sep)) {
     throw new RyokanError(
@@ -68,11 +84,6 @@ export async function makeFolder(root: string, path: string, mode: number): Prom
       msg`[storage.folderLink] ${path} points outside its storage through a symbolic link`,
     );
   }
-  if (firstCreated === undefined) return;
-  // `firstCreated` is the topmost new directory. Set the mode on every new level, such as both template/ and
-  // template/iso.
-  for (let directory = path; directory.length >= firstCreated.length; directory = dirname(directory))
-    await chmod(directory, mode);
 }
 
 /** The errors of a file system that cannot create a hard link. */

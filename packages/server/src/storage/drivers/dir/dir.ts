@@ -54,8 +54,10 @@ import { CopySnapshots } from './copy-snapshots.ts';
 import { adoptFile } from './dir-adopt.ts';
 import { DirDatastore } from './dir-datastore.ts';
 import {
+  assertFolderInside,
   chownToGuestUser,
   claim,
+  existingFolders,
   exists,
   finalizeFile,
   makeFolder,
@@ -157,16 +159,22 @@ class DirDriver implements StorageDriver {
   }
 
   async activate(): Promise<void> {
-    await this.fileSystem.assertPresent();
     const { root } = this.layout;
-    if (this.mayCreate('create-base-path')) await makeFolder(root, root, 0o755);
-    else await statfs(root);
-    await this.fileSystem.remember();
+    const contents = ['images', ...fileContents] as const;
+    // This precedes the check of the file system. If the disk is unmounted after that, its folders are not recreated on the system disk.
+    const existing = await existingFolders([root, ...contents.map((content) => this.layout.folder(content))]);
+    await this.fileSystem.activate(() =>
+      !existing.has(root) && this.mayCreate('create-base-path')
+        ? makeFolder(root, root, 0o755)
+        : statfs(root),
+    );
     if (!this.mayCreate('create-subdirs')) return;
-    for (const content of ['images', ...fileContents] as const) {
+    for (const content of contents) {
       if (content === 'backup' && (await this.lacksBackupDisk())) continue;
+      const folder = this.layout.folder(content);
+      if (existing.has(folder)) await assertFolderInside(root, folder);
       // A full storage must stay available, so that the user can delete from it.
-      await makeFolder(root, this.layout.folder(content), folderMode(content)).catch(ignoreNoSpace);
+      else await makeFolder(root, folder, folderMode(content)).catch(ignoreNoSpace);
     }
   }
 
