@@ -26,8 +26,11 @@ beforeAll(async () => {
 
 afterAll(() => node?.stop());
 
+/** A click could miss the field while its dialog still grows, and the keys would then go to another control. */
 async function fill(page: FirefoxTab, id: string, text: string): Promise<void> {
-  await page.click(`//*[@id="${id}"]`);
+  await page.find(`//*[@id="${id}"]`);
+  const focus = `document.getElementById('${id}').focus(); document.activeElement.id`;
+  await expect.poll(() => page.evaluate(focus), patience).toBe(id);
   await page.type(text);
 }
 
