@@ -82,7 +82,10 @@ export class BackupIndex {
     this.file = dataFolder === undefined ? undefined : dataPaths(dataFolder).backupIndex;
   }
 
-  /** `expectedCount` is the number of lookups that will follow. Many of them share one query, and the values that they return. */
+  /**
+   * `expectedCount` is the number of lookups that will follow. If it is large, they use the entries in memory, so the
+   * caller must not modify the values.
+   */
   lookup<Value>(kind: EntryKind, expectedCount = 1): IndexLookup<Value> {
     const table = expectedCount > 200 ? this.table(kind) : undefined;
     const read = (name: string) => {

@@ -161,7 +161,8 @@ class DirDriver implements StorageDriver {
   async activate(): Promise<void> {
     const { root } = this.layout;
     const contents = ['images', ...fileContents] as const;
-    // This precedes the check of the file system. If the disk is unmounted after that, its folders are not recreated on the system disk.
+    // Find the folders before checking the mount. Otherwise, a disk that is unmounted right after the check would seem
+    // to lack them, and they would be created on the system disk.
     const existing = await existingFolders([root, ...contents.map((content) => this.layout.folder(content))]);
     await this.fileSystem.activate(() =>
       !existing.has(root) && this.mayCreate('create-base-path')
