@@ -1,6 +1,6 @@
 /**
- * Tests Ryokan's extensions to the public API on a running node: dry runs, Idempotency-Key and
- * server-assigned VMIDs.
+ * Tests Ryokan's extensions to the public API on a running node: dry runs, Idempotency-Key, waiting for a task
+ * and server-assigned VMIDs.
  */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -221,6 +221,33 @@ describe('vmid=auto', () => {
   test('is rejected in the path of other methods and for a user without permissions', async () => {
     expect((await admin.request('POST', `${node.path}/qemu/auto/status/start`)).status).toBe(400);
     expect((await unprivileged.request('POST', `${node.path}/qemu`, { vmid: 'auto' })).status).toBe(403);
+  });
+});
+
+describe('Prefer: wait', () => {
+  const openConsole = async () => (await admin.call<{ upid: string }>('POST', `${node.path}/termproxy`)).upid;
+  const taskPath = (upid: string) => `${node.path}/tasks/${encodeURIComponent(upid)}`;
+  const statusOf = (upid: string, seconds: number, session = admin) =>
+    session.client.send(`/api2/json${taskPath(upid)}/status`, {
+      headers: { ...session.headers, Prefer: `wait=${seconds}` },
+    });
+
+  test('reports a running task after the wait, and a task that ends as soon as it does', async () => {
+    const upid = await openConsole();
+    const patient = statusOf(upid, 20);
+    const startedAt = performance.now();
+    expect(jsonOf(await statusOf(upid, 1)).data).toMatchObject({ status: 'running' });
+    expect(performance.now() - startedAt).toBeGreaterThan(900);
+    await admin.call('DELETE', taskPath(upid));
+    expect(jsonOf(await patient).data).toMatchObject({ status: 'stopped', exitstatus: expect.any(String) });
+    expect(performance.now() - startedAt).toBeLessThan(19_000);
+  });
+
+  test('refuses a user who may not see the task without waiting for its end', async () => {
+    const upid = await openConsole();
+    expect((await statusOf(upid, 20, unprivileged)).status).toBe(403);
+    expect(await admin.get(`${taskPath(upid)}/status`)).toMatchObject({ status: 'running' });
+    await admin.call('DELETE', taskPath(upid));
   });
 });
 

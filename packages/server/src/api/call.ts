@@ -23,6 +23,7 @@ export interface CallSource
     | 'agent'
     | 'wantsCookie'
     | 'confirms'
+    | 'waitMs'
     | 'uploadSize'
   > {
   readonly source: { readonly signal: AbortSignal };

@@ -43,7 +43,15 @@ import {
 } from './handler-table.ts';
 import type { IdempotentCalls } from './idempotency.ts';
 import { failure, type HttpReply, jsonType, success } from './reply.ts';
-import { credentialsOf, mergeParams, parseBody, parseUrl, type RequestHead, siteTokenOf } from './request.ts';
+import {
+  credentialsOf,
+  mergeParams,
+  parseBody,
+  parseUrl,
+  preferredWaitMs,
+  type RequestHead,
+  siteTokenOf,
+} from './request.ts';
 import { Router } from './router.ts';
 import { clearedCookie, wantsCookie } from './session-cookie.ts';
 import { suggestAlternative } from './unsupported-operations.ts';
@@ -217,6 +225,7 @@ export class Dispatcher {
         agent: head.agent,
         wantsCookie: wantsCookie(head),
         confirms: head.confirms,
+        waitMs: preferredWaitMs(head),
         source: options,
         uploadSize: head.upload?.size,
         // A forwarding token is single-use, so a forwarded caller cannot be authenticated again.

@@ -74,6 +74,7 @@ export class Forwarder {
         [forwardingTokenHeader]: to.pass,
         ...(head.contentType === undefined ? {} : { 'Content-Type': head.contentType }),
         ...(head.idempotencyKey === undefined ? {} : { 'Idempotency-Key': head.idempotencyKey }),
+        ...(head.prefer === undefined ? {} : { Prefer: head.prefer }),
       },
       body,
       timeout: responseTimeoutMs,

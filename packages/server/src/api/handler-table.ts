@@ -29,6 +29,8 @@ export interface Call extends Caller {
   readonly wantsCookie?: boolean;
   /** True if the client will confirm firewall rule changes. See network/firewall/trial.ts. */
   readonly confirms?: boolean | undefined;
+  /** How long the client is willing to wait for a final result. */
+  readonly waitMs?: number;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
   /** Declared size of an upload, in bytes. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { reasonPhrase } from './reply.ts';
-import { cookieValue, mergeParams, parseBody, parseForm, parseUrl } from './request.ts';
+import { cookieValue, mergeParams, parseBody, parseForm, parseUrl, preferredWaitMs } from './request.ts';
 
 test.each([
   ['/api2/json/version', 'json', ['version']],
@@ -75,4 +75,16 @@ test('reads raw and percent-encoded cookies and preserves +', () => {
 test('reduces a reason phrase to one line of ASCII', () => {
   expect(reasonPhrase('\nfirst 日\r\nX-Injected: 1')).toBe('first ??');
   expect(reasonPhrase('x'.repeat(2000))).toHaveLength(512);
+});
+
+test.each([
+  [undefined, 0],
+  ['wait=5', 5000],
+  ['respond-async, Wait=3; x=1', 3000],
+  ['wait=86400', 20_000],
+  ['wait=-1', 0],
+  ['wait=1.5', 0],
+  ['nowait=5', 0],
+])('reads the header Prefer: %s as a wait of %i ms', (prefer, waitMs) => {
+  expect(preferredWaitMs({ prefer })).toBe(waitMs);
 });

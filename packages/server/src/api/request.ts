@@ -21,6 +21,8 @@ export interface RequestHead {
   readonly contentType?: string | undefined;
   /** The `Idempotency-Key` header. */
   readonly idempotencyKey?: string | undefined;
+  /** The `Prefer` header (RFC 7240). See `preferredWaitMs`. */
+  readonly prefer?: string | undefined;
   /** The `Ryokan-Session` header, which selects how the client receives its ticket. See session-cookie.ts. */
   readonly sessionIn?: string | undefined;
   /** The `Ryokan-Confirms` header. See network/firewall/trial.ts. */
@@ -223,4 +225,13 @@ function headerValue(header: string | undefined, name: string): string | undefin
   if (!header?.startsWith(name)) return undefined;
   const separator = header[name.length];
   return separator === '=' || separator === ' ' ? header.slice(name.length + 1).trim() : undefined;
+}
+
+/** Shorter than the time that a node waits for the response of another node. */
+const maxWaitSeconds = 20;
+
+/** Returns how long the client is willing to wait for a final result, or 0. */
+export function preferredWaitMs({ prefer = '' }: Pick<RequestHead, 'prefer'>): number {
+  const [, seconds = 0] = /(?:^|,)\s*wait=(\d+)\s*(?:[,;]|$)/i.exec(prefer) ?? [];
+  return Math.min(Number(seconds), maxWaitSeconds) * 1000;
 }

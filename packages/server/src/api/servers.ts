@@ -186,6 +186,7 @@ async function handleHttpRequest(
     url: request.url ?? '/',
     contentType: request.headers['content-type'],
     idempotencyKey: request.headers['idempotency-key'] as string | undefined,
+    prefer: request.headers.prefer as string | undefined,
     connectedAt: loginStartOf(request),
     remote: 'local',
     upload: localUpload(request, body),

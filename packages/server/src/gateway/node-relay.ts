@@ -38,6 +38,7 @@ const requestHeaders = [
     'content-type',
     'host',
     'idempotency-key',
+    'prefer',
     'ryokan-confirms',
     'user-agent',
   ],

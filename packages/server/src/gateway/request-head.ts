@@ -38,6 +38,7 @@ export function requestHeadOf(request: IncomingMessage): RequestHead {
     csrf: headers.csrfpreventiontoken as string | undefined,
     contentType: headers['content-type'],
     idempotencyKey: headers['idempotency-key'] as string | undefined,
+    prefer: headers.prefer as string | undefined,
     sessionIn: headers['ryokan-session'] as string | undefined,
     pass: headers['ryokan-pass'] as string | undefined,
     certificate: certificateOf(request.socket),

@@ -51,7 +51,7 @@ interface RunningTask {
   worker: Worker | undefined;
   /** Stops the task. Set only for inline tasks. */
   readonly stop?: (status: AnyText) => void;
-  readonly waiters: ((row: TaskRow) => void)[];
+  readonly waiters: Set<(row: TaskRow) => void>;
   /** Set if the task must stop as soon as its worker has reconnected. */
   isStopDue?: true;
 }
@@ -101,11 +101,12 @@ export class TaskManager implements Tasks {
     db.endInline(String(daemonEnded), now());
     const dead: TaskRow[] = [];
     for (const row of db.running()) {
-      if (isAlive(row.pid, row.pstart)) this.running.set(row.upid, { row, worker: undefined, waiters: [] });
+      if (isAlive(row.pid, row.pstart))
+        this.running.set(row.upid, { row, worker: undefined, waiters: new Set() });
       else dead.push(row);
     }
     await this.pool.open();
-    for (const row of dead) this.running.set(row.upid, { row, worker: undefined, waiters: [] });
+    for (const row of dead) this.running.set(row.upid, { row, worker: undefined, waiters: new Set() });
     this.recovery = this.recover(dead);
     // In a cluster, limit the wait. The undos wait for other nodes, and those nodes may be waiting for this
     // daemon to start.
@@ -144,7 +145,7 @@ export class TaskManager implements Tasks {
     const [user, listedUser] =
       typeof taskUser === 'string' ? [taskUser, taskUser] : ['root@pam', taskUser.startedBy];
     const { worker, row } = await this.prepare(type, id, listedUser, method.id, undo);
-    this.running.set(row.upid, { row, worker, waiters: [] });
+    this.running.set(row.upid, { row, worker, waiters: new Set() });
     const job = { upid: row.upid, method: method.id, params: values, user, action: currentAction() };
     worker.send({ type: 'job', job: { ...job, isShared: sharesWorker(type) } });
     this.options.onTask(row);
@@ -216,7 +217,7 @@ export class TaskManager implements Tasks {
       end(status);
       onStop();
     };
-    const task: RunningTask = { row, worker: undefined, stop, waiters: [] };
+    const task: RunningTask = { row, worker: undefined, stop, waiters: new Set() };
     this.running.set(row.upid, task);
     this.options.onTask(row);
     return { upid: row.upid, end };
@@ -259,8 +260,12 @@ export class TaskManager implements Tasks {
     }
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason);
-      task.waiters.push(resolve);
-      signal?.addEventListener('abort', () => reject(signal.reason), { once: true });
+      const giveUp = () => {
+        task.waiters.delete(resolve);
+        reject(signal?.reason);
+      };
+      task.waiters.add(resolve);
+      signal?.addEventListener('abort', giveUp, { once: true });
     });
   }
 
@@ -384,7 +389,7 @@ export class TaskManager implements Tasks {
         writer.line(taskError(status));
         db.endTask(row.upid, status, now());
       }
-      this.ended(this.running.get(row.upid) ?? { row, worker: undefined, waiters: [] });
+      this.ended(this.running.get(row.upid) ?? { row, worker: undefined, waiters: new Set() });
     });
   }
 }

@@ -73,3 +73,9 @@ test('notices the end of a short task long before the polling interval has passe
   const client = new ClusterClient({ transport: async () => states.shift(), pollMs: 600_000 });
   expect(await client.waitForTaskEnd('pve1', 'UPID:1')).toMatchObject({ outcome: 'ok' });
 });
+
+test('asks the node to respond when the task ends', async () => {
+  const transport = vi.fn<Transport>(async () => ({ status: 'stopped', exitstatus: 'OK' }));
+  await clientOf(transport).waitForTask(upid);
+  expect(transport).toHaveBeenCalledExactlyOnceWith('pve2', expect.objectContaining({ waitSeconds: 2 }));
+});

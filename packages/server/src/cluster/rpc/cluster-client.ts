@@ -33,9 +33,11 @@ interface TaskEnd {
   readonly status: AnyText;
 }
 
+type Wait = Pick<NodeCall, 'waitSeconds'>;
+
 export const pollSeconds = 2;
 const minRetryMs = 500;
-/** Many tasks end within a tenth of a second. With this growth, the end of a task is noticed at most a quarter late. */
+/** If a node responds without waiting for the task, its end is noticed at most a quarter late with this growth. */
 const taskPolls = { firstMs: 25, factor: 1.25 };
 const warningPrefix = 'WARN: ';
 
@@ -76,18 +78,28 @@ export class ClusterClient {
   }
 
   /** Queries `node` as root@pam. Use `send` if the response must be limited to what the user may see. */
-  getOnce<M extends Method>(node: string, method: M, params: ParamsOf<M>): Promise<ResultOf<M>> {
-    return this.options.transport(node, callOf(method, params)) as Promise<ResultOf<M>>;
+  getOnce<M extends Method>(
+    node: string,
+    method: M,
+    params: ParamsOf<M>,
+    wait: Wait = {},
+  ): Promise<ResultOf<M>> {
+    return this.options.transport(node, { ...callOf(method, params), ...wait }) as Promise<ResultOf<M>>;
   }
 
   /** Like `getOnce`, but repeats the query while it fails, because the node's daemon may be restarting. */
-  async get<M extends Method>(node: string, method: M, params: ParamsOf<M>): Promise<ResultOf<M>> {
+  async get<M extends Method>(
+    node: string,
+    method: M,
+    params: ParamsOf<M>,
+    wait?: Wait,
+  ): Promise<ResultOf<M>> {
     const { retrySeconds = 60 } = this.options;
     const retryMs = Math.max(this.pollMs, minRetryMs);
     for (let waitedMs = 0; ; waitedMs += retryMs) {
       const begin = performance.now();
       try {
-        return await this.getOnce(node, method, params);
+        return await this.getOnce(node, method, params, wait);
       } catch (error) {
         const isFinal = error instanceof RyokanError && error.code === 'parameter';
         if (isFinal || waitedMs >= retrySeconds * 1000) throw error;
@@ -98,8 +110,8 @@ export class ClusterClient {
   }
 
   /** Returns how a task has ended, or undefined if it is still running. */
-  async taskEnd(node: string, upid: string): Promise<TaskEnd | undefined> {
-    const { status, exitstatus = '', texts } = await this.get(node, taskStatus, { node, upid });
+  async taskEnd(node: string, upid: string, wait?: Wait): Promise<TaskEnd | undefined> {
+    const { status, exitstatus = '', texts } = await this.get(node, taskStatus, { node, upid }, wait);
     if (status !== 'stopped') return undefined;
     return {
       outcome: taskOutcome(exitstatus),
@@ -110,9 +122,11 @@ export class ClusterClient {
   /** Rejects only if the outcome cannot be determined. The task may then still be running. */
   async waitForTaskEnd(node: string, upid: string): Promise<TaskEnd> {
     const policy = { ...taskPolls, maxMs: this.pollMs };
-    for (let pauses = 0; ; await this.pause(backoffMs(policy, pauses++))) {
-      const end = await this.taskEnd(node, upid);
+    for (let polls = 0; ; polls++) {
+      const nextPollAt = performance.now() + backoffMs(policy, polls);
+      const end = await this.taskEnd(node, upid, { waitSeconds: pollSeconds });
       if (end) return end;
+      await this.pause(Math.max(0, nextPollAt - performance.now()));
     }
   }
 

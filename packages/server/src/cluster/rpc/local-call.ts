@@ -5,21 +5,22 @@ import { type IncomingMessage, request } from 'node:http';
 import { onBehalfOfHeader } from '@ryokan/api/method.ts';
 import { actionHeader } from '../../config-store/action.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import type { NodeCall } from './node-calls.ts';
+import { headersOf, type NodeCall } from './node-calls.ts';
 import { dataOf } from './node-refusal.ts';
 
 export async function callOwnNode(
   { paths }: { readonly paths: Pick<DataPaths, 'daemonSocket'> },
-  { method, path, params, user, action }: NodeCall,
+  call: NodeCall,
   signal?: AbortSignal,
 ): Promise<unknown> {
+  const { method, path, params, user, action } = call;
   const httpRequest = request({
     socketPath: paths.daemonSocket,
     method,
     path: `/api2/json${path}`,
     signal,
     headers: {
-      ...(params ? { 'Content-Type': 'application/json' } : {}),
+      ...headersOf(call),
       ...(user === undefined ? {} : { [onBehalfOfHeader]: encodeURIComponent(user) }),
       ...(action ? { [actionHeader]: encodeURIComponent(JSON.stringify(action)) } : {}),
     },

@@ -38,9 +38,17 @@ export interface NodeCall {
   readonly user?: string | undefined;
   /** The action that the call is a step of. Only the local daemon receives it. */
   readonly action?: Action | undefined;
+  /** Lets the node delay its response until it has a final result. A node may respond at once anyway. */
+  readonly waitSeconds?: number;
   /** Parameters for the request body. */
   readonly params?: Params;
 }
+
+/** Returns the headers that a call has with either transport. */
+export const headersOf = ({ params, waitSeconds }: NodeCall): Record<string, string> => ({
+  ...(params ? { 'Content-Type': 'application/json' } : {}),
+  ...(waitSeconds ? { Prefer: `wait=${waitSeconds}` } : {}),
+});
 
 const timeoutMs = 30_000;
 
@@ -65,9 +73,10 @@ function agentFor(name: string, node: NodeAddress, identity: NodeIdentity): Peer
 export async function callNode(
   { store, paths, settings }: CallServices,
   node: string,
-  { method, path, params, isNext, user = 'root@pam' }: NodeCall,
+  call: NodeCall,
   signal?: AbortSignal,
 ): Promise<unknown> {
+  const { method, path, params, isNext, user = 'root@pam' } = call;
   const member = readMembers(store)?.nodes[node];
   if (!member) throw new RyokanError('not-found', msg`[cluster.noSuchNode] no such node '${node}'`);
   assertSupported(node, member);
@@ -83,7 +92,7 @@ export async function callNode(
         method,
         url,
       ),
-      ...(params ? { 'Content-Type': 'application/json' } : {}),
+      ...headersOf(call),
     },
     body: params && Buffer.from(JSON.stringify(params)),
     timeout: timeoutMs,

@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { ImplicitConfirmation } from '../../../network/host/trial/implicit-confirm.ts';
 import { maySeeTask, mayStopTask, taskRow, visibleTasks } from '../../../status/task-access.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
+import { withTimeLimit } from '../../../util/timeout.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { TextReply } from '../../dispatcher.ts';
@@ -24,6 +25,10 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
     }
     return row;
   };
+  const afterWait = async (row: TaskRow, call: Call): Promise<TaskRow> =>
+    call.waitMs && row.endtime === undefined
+      ? tasks.wait(row.upid, withTimeLimit(call.signal, call.waitMs)).catch(() => find(row.upid, call))
+      : row;
   table.on(taskList, (params, call) => {
     const { userfilter, statusfilter, node: _node, ...filter } = params;
     const { rows, total } = tasks.list({
@@ -44,9 +49,12 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
     return childrenOf(taskIndex, 'name');
   });
   table.on(taskStatus, async ({ upid }, call) => {
-    const { endtime, status, ...row } = taskRow(find(upid, call));
+    const found = find(upid, call);
+    // A network change ends only after the responses to several polls have arrived.
+    const needsPolls = found.type === nodeNetworkApply.task?.type;
+    const { endtime, status, ...row } = taskRow(needsPolls ? found : await afterWait(found, call));
     if (endtime !== undefined) return { ...row, status: 'stopped' as const, exitstatus: status };
-    const close = row.type === nodeNetworkApply.task?.type && (await confirmation.recordPoll(call));
+    const close = needsPolls && (await confirmation.recordPoll(call));
     return new Reply({ ...row, status: 'running' }, {}, close ? { close } : undefined);
   });
   table.on(taskLog, async ({ upid, start = 0, limit = 50, download, texts }, call) => {
