@@ -14,7 +14,7 @@ import { inProject, projectRoot } from '../../scripts/checkout.ts';
 import { debian13Launcher } from '../../scripts/test/debian13.ts';
 import { endLeftovers, killTree } from '../../scripts/test/leftover-processes.ts';
 import { type Launcher, launchOnHost } from '../../scripts/test/run-vitest.ts';
-import type { Plan } from './selection.ts';
+import { selection } from './selection.ts';
 
 export interface Platform {
   readonly launcher: Launcher;
@@ -22,14 +22,23 @@ export interface Platform {
   readonly command: readonly string[];
 }
 
-export async function openPlatform(needsDebian13: boolean, plans: readonly Plan[]): Promise<Platform> {
+/** The test code of each benchmark whose downloads must be prepared, because the Debian 13 system has no network. */
+const assetsOf: Readonly<Record<string, readonly string[]>> = {
+  application: ['application-images'],
+  stack: ['application-images', 'docker-image'],
+  'many-guests': ['built-in-image'],
+};
+
+export async function openPlatform(needsDebian13: boolean, names: readonly string[]): Promise<Platform> {
   const program = process.argv[1] ?? '';
   if (needsDebian13 && debianRelease() !== '13') {
-    const assets = plans.flatMap((plan) => plan.assets ?? []);
+    const assets = names
+      .flatMap((name) => assetsOf[name] ?? [])
+      .map((file) => `test/support/images/${file}.ts`);
     const launcher = await debian13Launcher({ mounts: [], packages: [] }, assets);
     return { launcher, command: ['node', program] };
   }
-  if (needsDebian13) await installPeers(plans.flatMap((plan) => plan.peers ?? []));
+  if (needsDebian13) await installPeers(names.flatMap((name) => selection[name]?.peers ?? []));
   return { launcher: launchOnHost, command: [process.execPath, program] };
 }
 

@@ -29,10 +29,7 @@ const savedPath = 'test-output/bench.json';
 export async function runAll(request: Request): Promise<number> {
   const { names, against, isSelection } = request;
   const productTree = request.publishes ? await requirePublishable() : undefined;
-  const platform = await openPlatform(
-    request.needsDebian13,
-    names.flatMap((name) => selection[name] ?? []),
-  );
+  const platform = await openPlatform(request.needsDebian13, names);
   const interruption = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(name, () => interruption.abort(new Error('interrupted')));

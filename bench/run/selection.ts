@@ -5,8 +5,6 @@ export interface Plan {
   readonly seconds: number;
   /** Debian packages of the programs that Ryokan is compared with. */
   readonly peers?: readonly string[];
-  /** Test code whose downloads must be prepared, because the Debian 13 system has no network. */
-  readonly assets?: readonly string[];
 }
 
 export const selection: Readonly<Record<string, Plan>> = {
@@ -18,15 +16,8 @@ export const selection: Readonly<Record<string, Plan>> = {
   launch: { seconds: 35 },
   lxc: { seconds: 70 },
   // podman installs only crun, which refuses a host with both cgroup versions.
-  application: {
-    seconds: 90,
-    peers: ['podman', 'runc'],
-    assets: ['test/support/images/application-images.ts'],
-  },
-  stack: {
-    seconds: 130,
-    assets: ['test/support/images/application-images.ts', 'test/support/images/docker-image.ts'],
-  },
+  application: { seconds: 90, peers: ['podman', 'runc'] },
+  stack: { seconds: 130 },
   migration: { seconds: 130 },
   failover: { seconds: 200 },
   standby: { seconds: 150 },
