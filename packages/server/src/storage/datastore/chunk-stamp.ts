@@ -6,7 +6,7 @@
  * access time.
  */
 import { type Stats, statSync, utimesSync } from 'node:fs';
-import { utimes } from 'node:fs/promises';
+import { stat, utimes } from 'node:fs/promises';
 
 /** The stamp uses whole seconds, which network file systems and copying tools preserve. */
 const periodSeconds = 86_400;
@@ -19,6 +19,12 @@ export function stamp(path: string, size: number): Promise<void> {
   const now = Math.floor(Date.now() / 1000);
   const past = now - 1;
   return utimes(path, now, past - ((past - size) % periodSeconds));
+}
+
+/** Makes backups and retention read the chunk before they rely on it. */
+export async function removeStamp(path: string): Promise<void> {
+  const file = await stat(path);
+  if (isStamped(file)) await utimes(path, new Date(), file.mtimeMs / 1000 - 1);
 }
 
 /** Updates the access time of a stamped chunk. Returns false for any other file, and after any error. */

@@ -18,8 +18,15 @@ import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { mapSyncFirst, syncFirstBatchSize } from '../../util/sync-first.ts';
 import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
 import { canOpen, isLocalFileSystem, readWhole, syncChunkFile, syncFile, writeNew } from './chunk-files.ts';
-import { isStamped, stamp, touchIfStampedSync } from './chunk-stamp.ts';
-import { corruptChunk, damagedFolder, ignoreMissing, missingChunk, vanishedChunk } from './damage.ts';
+import { isStamped, removeStamp, stamp, touchIfStampedSync } from './chunk-stamp.ts';
+import {
+  corruptChunk,
+  DamageError,
+  damagedFolder,
+  ignoreMissing,
+  missingChunk,
+  vanishedChunk,
+} from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf, type WriteGuard } from './datastore.ts';
 
@@ -252,9 +259,19 @@ export class ChunkStore {
 
   /**
    * Returns the decoded content of a chunk, using `memory` if it is large enough. Rejects if the chunk is
-   * missing or corrupt.
+   * missing or corrupt. A corrupt chunk only loses its stamp, because a restore must not move data away.
    */
   async read(digest: string, memory?: Buffer): Promise<Buffer> {
+    try {
+      return await this.decode(digest, memory);
+    } catch (error) {
+      // The storage may be read-only.
+      if (error instanceof DamageError) await removeStamp(this.path(digest)).catch(() => {});
+      throw error;
+    }
+  }
+
+  private async decode(digest: string, memory?: Buffer): Promise<Buffer> {
     if (!memory) return openChunk(await this.blob(digest), digest, this.key);
     return withPooledBuffer(async (blob) =>
       openChunk(await this.blob(digest, blob), digest, this.key, memory),

@@ -396,6 +396,20 @@ test('after a failed verification, no guest builds on an index that shares the c
   expect(await previousIndex(101)).toBeDefined();
 });
 
+test('after a failed restore, neither retention nor the next backup relies on the corrupt chunk', async () => {
+  const old = await backUp(100, ['one']);
+  await old.finish();
+  await flipBit(old.store.path(one), 13);
+  const corrupt = await readFile(old.store.path(one));
+  const backup = await new FolderDatastore(root).open(old.name);
+  await expect(backup.chunk(one)).rejects.toThrow(/damaged/);
+  expect(await readFile(old.store.path(one))).toEqual(corrupt);
+  expect(await backup.findGoneChunk?.([one])).toBe(one);
+  expect(await previousIndex(100)).toBeUndefined();
+  await (await backUp(100, ['one'])).finish();
+  expect(await verify(old.name)).toEqual([]);
+});
+
 test('verification reports a corrupt IV as damage and not as a missing key', async () => {
   const backup = await backUp(100, ['one'], 1000, key);
   await backup.finish();
