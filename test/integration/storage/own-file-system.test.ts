@@ -100,7 +100,7 @@ test('neither writes to nor accepts what replaces its disk in the middle of an a
     });
 
   afterCheck(unplug);
-  await expect(driver.activate()).rejects.toThrow();
+  await expect(driver.activate()).rejects.toThrow(`nothing is mounted at ${point}`);
   expect(await readdir(point)).toEqual([]);
 
   await plug('a');

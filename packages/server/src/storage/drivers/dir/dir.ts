@@ -17,7 +17,7 @@ import {
   type ImageName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ignoreNoSpace, type Owner, writeFileAtomic } from '../../../host/files.ts';
+import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../host/files.ts';
 import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -159,6 +159,14 @@ class DirDriver implements StorageDriver {
   }
 
   async activate(): Promise<void> {
+    await this.prepareFolders().catch(async (error: unknown) => {
+      // If the disk was unmounted meanwhile, this error names its mount point.
+      if (errorCode(error) === 'ENOENT') await this.fileSystem.assertPresent();
+      throw error;
+    });
+  }
+
+  private async prepareFolders(): Promise<void> {
     const { root } = this.layout;
     const contents = ['images', ...fileContents] as const;
     // Find the folders before checking the mount. Otherwise, a disk that is unmounted right after the check would seem
