@@ -7,6 +7,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { kernelHasNfs } from '../../packages/server/src/storage/tools/nfs/kernel-client.ts';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
 import {
   chooseInMenu,
@@ -341,6 +342,22 @@ test('edits and removes a storage definition without deleting its data', async (
   await page.waitForURL('**/datacenter/storage');
   await expect(defined()).rejects.toThrow("'extra' does not exist");
   expect(await readdir(path)).toContain('images');
+});
+
+test("proposes backups for a new NFS storage only if the node's kernel can mount it", async () => {
+  await page.goto(`${lab.node.url}/datacenter/storage`);
+  const types = page.waitForResponse(/plugins\/storage\/plugin/);
+  await page.getByRole('button', { name: 'Add storage' }).click();
+  await (await types).finished();
+  await dialog().getByRole('radio', { name: /^NFS/ }).check();
+  const next = () => dialog().getByRole('button', { name: 'Next' }).click();
+  await next();
+  await dialog().locator('#storage-name').fill('share');
+  await dialog().locator('#storage-server').fill('127.0.0.1');
+  await dialog().locator('#storage-export').fill('/share');
+  await next();
+  const isProposed = (name: string) => dialog().getByRole('checkbox', { name, exact: true }).isChecked();
+  expect([await isProposed('VM disks'), await isProposed('Backups')]).toEqual([true, kernelHasNfs()]);
 });
 
 test("shows an application's log, sets its restart policy and updates its image", async () => {

@@ -6,6 +6,7 @@ import {
   storageList,
   storageUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
+import { storagePluginList } from '@ryokan/api/methods/storage/storage-plugins.ts';
 import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
@@ -134,6 +135,12 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
   const [step, setStep] = useState<Step>('storage.type');
   const [{ type, name, draft }, bind, set] = useFields({ type: 'dir', name: '', draft: wizardDraft('dir') });
   const isTaken = useCall(storageList, {}).data?.some(({ storage }) => storage === name) ?? false;
+  const plugins = useCall(storagePluginList, {}).data;
+  const chooseType = (chosen: string) => {
+    // The default content also depends on the node's kernel.
+    const content = plugins?.find((plugin) => plugin.type === chosen)?.content.default;
+    set({ type: chosen, draft: { ...wizardDraft(chosen), ...(content && { content }) } });
+  };
   const shown = withoutHiddenChanges(type, newDraft(type), draft);
   const required = storageTypeInfo(type)?.required ?? [];
   const isReady: Readonly<Record<Step, boolean>> = {
@@ -178,9 +185,7 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
       request={!next && requestOf(storageCreate, request)}
       onSubmit={(send) => (next ? go(next) : save(name, shown, send()))}
     >
-      {step === 'storage.type' ? (
-        <StorageTypeStep value={type} onChange={(value) => set({ type: value, draft: wizardDraft(value) })} />
-      ) : null}
+      {step === 'storage.type' ? <StorageTypeStep value={type} onChange={chooseType} /> : null}
       {step === 'storageWizard.location' ? (
         <>
           <TextField
