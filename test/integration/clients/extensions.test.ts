@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type ApiSession, logIn, type Verb } from '../../support/node/api-session.ts';
 import { jsonOf, type Parameters } from '../../support/node/http-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
@@ -225,6 +225,7 @@ describe('vmid=auto', () => {
 });
 
 describe('Prefer: wait', () => {
+  const auditor = (name: string) => ({ path: '/', users: `${name}@pve`, roles: 'PVEAuditor' });
   const openConsole = async () => (await admin.call<{ upid: string }>('POST', `${node.path}/termproxy`)).upid;
   const taskPath = (upid: string) => `${node.path}/tasks/${encodeURIComponent(upid)}`;
   const statusOf = (upid: string, seconds: number, session = admin) =>
@@ -241,6 +242,22 @@ describe('Prefer: wait', () => {
     await admin.call('DELETE', taskPath(upid));
     expect(jsonOf(await patient).data).toMatchObject({ status: 'stopped', exitstatus: expect.any(String) });
     expect(performance.now() - startedAt).toBeLessThan(19_000);
+  });
+
+  test.each([
+    ['permission', 'revoked', () => admin.call('PUT', '/access/acl', { ...auditor('revoked'), delete: 1 })],
+    ['account', 'removed', () => admin.call('DELETE', '/access/users/removed@pve')],
+  ])('withholds the result from a user whose %s is removed during the wait', async (_what, name, revoke) => {
+    await admin.call('POST', '/access/users', { userid: `${name}@pve`, password: 'audit-1234' });
+    await admin.call('PUT', '/access/acl', auditor(name));
+    const session = await logIn(node.url, `${name}@pve`, 'audit-1234');
+    onTestFinished(() => session.close());
+    const upid = await openConsole();
+    const waiting = statusOf(upid, 20, session);
+    expect((await statusOf(upid, 1, session)).status).toBe(200);
+    await revoke();
+    await admin.call('DELETE', taskPath(upid));
+    expect((await waiting).body.toString()).not.toContain('exitstatus');
   });
 
   test('refuses a user who may not see the task without waiting for its end', async () => {

@@ -25,10 +25,12 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
     }
     return row;
   };
-  const afterWait = async (row: TaskRow, call: Call): Promise<TaskRow> =>
-    call.waitMs && row.endtime === undefined
-      ? tasks.wait(row.upid, withTimeLimit(call.signal, call.waitMs)).catch(() => find(row.upid, call))
-      : row;
+  const afterWait = async (row: TaskRow, call: Call): Promise<TaskRow> => {
+    if (!call.waitMs || row.endtime !== undefined) return row;
+    await tasks.wait(row.upid, withTimeLimit(call.signal, call.waitMs)).catch(() => {});
+    // The caller may have lost its access meanwhile. Its next request then gets the reason.
+    return call.isLoggedIn() ? find(row.upid, call) : row;
+  };
   table.on(taskList, (params, call) => {
     const { userfilter, statusfilter, node: _node, ...filter } = params;
     const { rows, total } = tasks.list({
