@@ -29,24 +29,36 @@ export async function machineImage(): Promise<string> {
   });
 }
 
+/** Faults in the nested virtualization of QEMU 10.0. In each patch, `replacement` overwrites the bytes that follow `after`. */
+const emulatorPatches = [
+  // After it has injected an interrupt, `helper_vmrun` leaves `exception_index` set. The nested guest then receives the
+  // interrupt again, even with interrupts disabled, and deadlocks. The store becomes six `nop`.
+  { symbol: 'helper_vmrun', after: '4489abe0330000', original: '89b310d7ffff', replacement: '909090909090' },
+  // If a nested guest writes CR8 while a virtual interrupt is pending, `cpu_interrupt` is called without the big lock, and
+  // QEMU aborts. Under KVM, that interrupt has already been requested, so the jump becomes a `ret`.
+  {
+    symbol: 'helper_write_crN',
+    after: '0f8448feffff4883c408be000100005b5d',
+    original: 'e9',
+    replacement: 'c3',
+  },
+];
+
 /**
- * Copies Debian 13's QEMU and removes one instruction, which is much faster than compiling it. In QEMU 10.0, `helper_vmrun`
- * (target/i386/tcg/system/svm_helper.c) leaves `exception_index` set after it has injected an interrupt. The nested guest
- * then receives the interrupt again, even with interrupts disabled, and deadlocks. The QEMU under test is not changed.
+ * Copies Debian 13's QEMU and patches it, which is much faster than compiling it. The QEMU under test is not changed.
  * `root` is a Debian 13 system to use instead of the layers of the tests.
  */
 export async function writeEmulator(path: string, root?: string): Promise<void> {
   const layers = root ? [root] : await debian13Layers('node');
   const candidates = layers.map((layer) => join(layer, 'usr/bin/qemu-system-x86_64'));
   const program = await readFile(candidates.find((file) => existsSync(file)) ?? '');
-  const storeErrorCode = Buffer.from('4489abe0330000', 'hex');
-  const storeExceptionIndex = Buffer.from('89b310d7ffff', 'hex');
-  const pattern = Buffer.concat([storeErrorCode, storeExceptionIndex]);
-  const offset = program.indexOf(pattern);
-  if (offset < 0 || offset !== program.lastIndexOf(pattern))
-    throw new Error("QEMU has changed. Compare this patch with 'objdump --disassemble=helper_vmrun'");
-  const nop = 0x90;
-  program.fill(nop, offset + storeErrorCode.length, offset + pattern.length);
+  for (const { symbol, after, original, replacement } of emulatorPatches) {
+    const pattern = Buffer.from(after + original, 'hex');
+    const offset = program.indexOf(pattern);
+    if (offset < 0 || offset !== program.lastIndexOf(pattern))
+      throw new Error(`QEMU has changed. Compare its patch with 'objdump --disassemble=${symbol}'`);
+    program.write(after + replacement, offset, 'hex');
+  }
   await writeFile(path, program, { mode: 0o755 });
 }
 
