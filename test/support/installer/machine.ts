@@ -235,6 +235,11 @@ export class TestMachine {
     const [, raw = '', code] = await waitForSerialOutput(join(this.directory, 'shell'), pattern, {
       send,
       timeout,
+    }).catch(async (error: unknown) => {
+      // The socket closes just before the exit of QEMU is reported.
+      await sleep(1000);
+      this.qemu.assertRunning();
+      throw error;
     });
     const output = Buffer.from(raw, 'latin1').toString().replaceAll('\r', '').trim();
     if (code !== '0') throw new Error(`${script} exited with ${code}:\n${output}`);

@@ -21,8 +21,14 @@ export async function waitForSerialOutput(
   });
   socket.on('error', () => {});
   if (send !== undefined) socket.write(send);
+  const match = () => {
+    const found = pattern.exec(text);
+    if (!found && socket.closed)
+      throw new Error(`${path} was closed before ${pattern}: ${JSON.stringify(text.slice(-4000))}`);
+    return found ?? undefined;
+  };
   try {
-    return await waitFor(() => pattern.exec(text) ?? undefined, {
+    return await waitFor(match, {
       timeout,
       every: 20,
       what: () => `${pattern} on ${path}: ${JSON.stringify(text.slice(-4000))}`,
