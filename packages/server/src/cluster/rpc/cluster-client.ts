@@ -20,7 +20,7 @@ interface ClientOptions {
   readonly sendsSteps?: boolean;
   /** How long `get` and the wait for a task tolerate consecutive failures. Default: 60. */
   readonly retrySeconds?: number;
-  /** Longest interval between two polls of a task. Default: `pollSeconds`. */
+  /** Longest pause between two polls of a task whose node does not wait for its end. Default: `pollSeconds`. */
   readonly pollMs?: number;
   readonly signal?: AbortSignal;
   /** Replaces the timer. Rejects if the caller must give up. */
