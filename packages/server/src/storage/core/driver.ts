@@ -10,6 +10,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { ByteSink, SentState, StreamFormat } from '../copy/streams/format.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
 import type { Datastore } from '../datastore/datastore.ts';
+import type { SuspectRecords } from '../datastore/integrity/suspect-chunks.ts';
 import type { SiteLink } from '../datastore/site/client.ts';
 import type { VsphereClient } from '../sources/vmware/client.ts';
 import type { LayeredSnapshots, QemuBlockSource } from './block-layers.ts';
@@ -467,6 +468,8 @@ export interface DriverHost {
   secretsRevision?(): number;
   /** Returns the key file with this fingerprint, if any storage has ever had it as its `encryption-key`. */
   retainedKey?(fingerprint: string): string | undefined;
+  /** Records the chunks of deduplicated backups that were found damaged. */
+  readonly suspects?: SuspectRecords;
   /** Returns the addresses, pins and token of a paired site, or undefined if there is no such site. */
   siteLink?(site: string): SiteLink | undefined;
 }

@@ -10,7 +10,7 @@ import {
   storageOptionsOf,
 } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { keysOf } from '../datastore/data-key.ts';
+import { datastoreContext } from '../datastore/integrity/suspect-chunks.ts';
 import { createPbsDriver, createS3Driver, createSiteDriver } from '../drivers/backup-only.ts';
 import { createBtrfsDriver } from '../drivers/btrfs/btrfs.ts';
 import { createDirDriver } from '../drivers/dir/dir.ts';
@@ -69,12 +69,14 @@ const typeOf = (name: StorageTypeName, create: DriverFactory): StorageType => wi
 
 const types: Record<string, StorageType> = {
   btrfs: typeOf('btrfs', (config, host) =>
-    createBtrfsDriver(config, { backupKeys: keysOf(host), node: host }),
+    createBtrfsDriver(config, { datastore: datastoreContext(host), node: host }),
   ),
   cephfs: { ...typeOf('cephfs', createCephFsDriver), suspendMount, resumeMount },
   cifs: typeOf('cifs', createCifsDriver),
   dir: {
-    ...typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host), node: host })),
+    ...typeOf('dir', (config, host) =>
+      createDirDriver(config, { datastore: datastoreContext(host), node: host }),
+    ),
     createOnNetwork: createNetworkDirDriver,
   },
   esxi: typeOf('esxi', createEsxiDriver),

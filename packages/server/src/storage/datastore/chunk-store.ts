@@ -60,6 +60,7 @@ export class ChunkStore {
     readonly root: string,
     readonly key?: DataKey,
     readonly guard: WriteGuard = (_bytes, write) => write(),
+    readonly isSuspect: (digest: string) => boolean = () => false,
   ) {
     const above = /^(.+)\/ns\/[^/]+\/?$/.exec(root)?.[1];
     this.parent = above === undefined ? undefined : new ChunkStore(above);
@@ -84,12 +85,12 @@ export class ChunkStore {
 
   /**
    * Returns true if the chunk exists and is intact, and marks it as in use. A chunk without a stamp (see
-   * chunk-stamp.ts) is read and checked, and `flush` then syncs it like a new one.
+   * chunk-stamp.ts) or a suspect one is read and checked, and `flush` then syncs it like a new one.
    */
   async reuse(digest: string): Promise<boolean> {
     if (this.unsynced.has(digest)) return true;
     const file = await this.retain(digest);
-    if (!file || isStamped(file)) return file !== undefined;
+    if (!file || (isStamped(file) && !this.isSuspect(digest))) return file !== undefined;
     try {
       await withPooledBuffer((memory) => this.read(digest, memory));
       if (!(await this.isLocal()) && !(await syncChunkFile(this.path(digest)))) return false;
@@ -259,7 +260,7 @@ export class ChunkStore {
 
   /**
    * Returns the decoded content of a chunk, using `memory` if it is large enough. Rejects if the chunk is
-   * missing or corrupt. A corrupt chunk only loses its stamp, because a restore must not move data away.
+   * missing or corrupt. A corrupt chunk loses its stamp, which warns the other clusters that use the directory.
    */
   async read(digest: string, memory?: Buffer): Promise<Buffer> {
     try {

@@ -1,6 +1,6 @@
 /**
  * Records failed verifications in the config store, for datastores that cannot record them with the backup. A client
- * of Proxmox Backup Server cannot change the verification state of a backup.
+ * of Proxmox Backup Server cannot change the verification state of a backup. Also holds the suspect chunks of any datastore.
  */
 
 import { catalog } from '../../config-store/catalog/catalog.ts';
@@ -8,6 +8,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { update } from '../../config-store/store.ts';
 import { backendId } from '../core/config/storage-config.ts';
 import type { StorageConfig } from '../core/driver.ts';
+import type { SuspectRecords } from './integrity/suspect-chunks.ts';
 
 /** Follows the name of a damaged backup that has been removed, so that a copy can take its name. */
 const removedSuffix = ' removed';
@@ -21,7 +22,7 @@ const maxChunks = 16_384;
 const anyChunk = chunkLine('*');
 
 /** The records of one storage, one per line. */
-export class FailedVerifications {
+export class FailedVerifications implements SuspectRecords {
   private readonly path: string;
 
   constructor(
@@ -47,11 +48,16 @@ export class FailedVerifications {
     await this.set(name, false);
   }
 
-  /** Returns a test for the chunks that were ever found damaged, or undefined if there are none. */
   suspectChunks(): ((digest: string) => boolean) | undefined {
     const lines = this.lines();
     if (![...lines].some(isChunkLine)) return undefined;
     return (digest) => lines.has(anyChunk) || lines.has(chunkLine(digest));
+  }
+
+  /** Never makes every chunk suspect, because all later backups would then read them. */
+  async noteSuspect(digest: string): Promise<void> {
+    if (this.suspectChunks()?.(digest) || this.lines().size >= maxChunks) return;
+    await this.change((lines) => lines.add(chunkLine(digest)));
   }
 
   isExamined(name: string): boolean {

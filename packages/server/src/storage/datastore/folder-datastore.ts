@@ -8,7 +8,7 @@ import { chooseBase } from './base-backup.ts';
 import { encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
-import type { DataKey, DatastoreKeys } from './data-key.ts';
+import type { DataKey } from './data-key.ts';
 import type {
   Datastore,
   GarbageCollectionResult,
@@ -18,6 +18,7 @@ import type {
   NewBackupRequest,
   NewIndex,
   StoredBackup,
+  WriteGuard,
 } from './datastore.ts';
 import { belongsToServer, collectGarbage } from './garbage-collection.ts';
 import { Heartbeat, heartbeatFile } from './heartbeat.ts';
@@ -32,6 +33,12 @@ import {
 } from './index-file.ts';
 import { findGoneChunk, folderContents } from './integrity/folder-contents.ts';
 import { findLostData } from './integrity/lost-data.ts';
+import {
+  type DatastoreContext,
+  findDamagedSuspect,
+  recordingDamage,
+  type SuspectRecords,
+} from './integrity/suspect-chunks.ts';
 import {
   addMasterBlob,
   entryOf,
@@ -62,7 +69,7 @@ import {
 
 const maxBackupsOfSmallStore = 200;
 
-export interface FolderDatastoreOptions extends DatastoreKeys {
+export interface FolderDatastoreOptions extends DatastoreContext {
   readonly isTarget?: boolean;
   /** Number of days during which a new backup cannot be removed. */
   readonly immutableDays?: number | undefined;
@@ -74,17 +81,23 @@ export interface FolderDatastoreOptions extends DatastoreKeys {
 
 export class FolderDatastore implements Datastore {
   readonly isTarget: boolean;
-  private readonly keys: DatastoreKeys;
+  private readonly context: DatastoreContext;
   private readonly immutableDays: number | undefined;
   private readonly assertResponds: FolderDatastoreOptions['assertResponds'];
   private readonly assertMounted: FolderDatastoreOptions['assertMounted'];
 
   constructor(
     readonly place: string,
-    { isTarget = false, immutableDays, assertResponds, assertMounted, ...keys }: FolderDatastoreOptions = {},
+    {
+      isTarget = false,
+      immutableDays,
+      assertResponds,
+      assertMounted,
+      ...context
+    }: FolderDatastoreOptions = {},
   ) {
     this.isTarget = isTarget;
-    this.keys = keys;
+    this.context = context;
     this.immutableDays = immutableDays;
     this.assertResponds = assertResponds;
     this.assertMounted = assertMounted;
@@ -105,11 +118,13 @@ export class FolderDatastore implements Datastore {
     );
     const base = group.find(({ name }) => name === baseName);
     const taken = new Set(await snapshotFolders(root, vmid));
+    const { key = request.fallbackKey, suspects } = this.context;
+    const guardIfMounted: WriteGuard = async (bytes, write) => {
+      await this.assertMounted?.();
+      return guard ? guard(bytes, write) : write();
+    };
     for (;;) {
-      const store = new ChunkStore(root, this.keys.key ?? request.fallbackKey, async (bytes, write) => {
-        await this.assertMounted?.();
-        return guard ? guard(bytes, write) : write();
-      });
+      const store = new ChunkStore(root, key, guardIfMounted, suspects?.suspectChunks());
       const backup = new NewFolderBackup(store, withFreeName(earliest, taken), base, this.immutableDays);
       onName?.(backup.name);
       if (await store.guard(0, () => backup.makeFolder())) return backup;
@@ -120,8 +135,8 @@ export class FolderDatastore implements Datastore {
   async open(name: string): Promise<StoredBackup> {
     await this.assertResponds?.();
     const blob = await readFile(join(this.place, name, manifestFile));
-    const { manifest, key } = await openManifest(blob, this.keys);
-    return new FolderBackup(new ChunkStore(this.place, key), name, manifest.files);
+    const { manifest, key } = await openManifest(blob, this.context);
+    return new FolderBackup(new ChunkStore(this.place, key), name, manifest.files, this.context.suspects);
   }
 
   async mayLackChunks(): Promise<boolean> {
@@ -135,7 +150,7 @@ export class FolderDatastore implements Datastore {
   }
 
   async writeLog(name: string, text: string): Promise<void> {
-    const blob = await encodeBlob(Buffer.from(text), this.keys.key);
+    const blob = await encodeBlob(Buffer.from(text), this.context.key);
     await writeFileAtomic(join(this.place, name, logFile), blob, { owner: datastoreOwner });
   }
 
@@ -239,16 +254,19 @@ export class NewFolderBackup implements NewBackup {
   }
 
   /**
-   * Returns false if a chunk of the index is missing or may be incomplete. The backup then reads all data of
+   * Returns false if a chunk of the index is missing, damaged or may be incomplete. The backup then reads all data of
    * the guest, which checks or replaces that chunk.
    */
   private async retainChunks(index: Buffer): Promise<boolean> {
     const { store } = this;
-    const unstamped = await store.reuseStamped(uniqueDigests(index));
+    const digests = uniqueDigests(index);
+    const unstamped = await store.reuseStamped(digests);
     for (const digest of unstamped)
       if (!(await store.hasChunk(digest)) && !(await store.quarantined()).includes(digest))
         this.hasFoundLoss = true;
-    return unstamped.length === 0;
+    if (unstamped.length > 0) return false;
+    for (const digest of digests.filter(store.isSuspect)) if (!(await store.reuse(digest))) return false;
+    return true;
   }
 
   async addBlob(name: string, data: Buffer): Promise<void> {
@@ -307,11 +325,16 @@ export class NewFolderBackup implements NewBackup {
 }
 
 class FolderBackup implements StoredBackup {
+  readonly chunk: StoredBackup['chunk'];
+
   constructor(
     private readonly store: ChunkStore,
     readonly name: string,
     readonly files: readonly ManifestEntry[],
-  ) {}
+    private readonly suspects: SuspectRecords | undefined,
+  ) {
+    this.chunk = recordingDamage(suspects, (digest, memory) => store.read(digest, memory));
+  }
 
   get key(): DataKey | undefined {
     return this.store.key;
@@ -330,10 +353,6 @@ class FolderBackup implements StoredBackup {
     return requireValidIndex(this.files, filename, file);
   }
 
-  chunk(digest: string, memory?: Buffer): Promise<Buffer> {
-    return this.store.read(digest, memory);
-  }
-
   storedFile(filename: string): Promise<Buffer | undefined> {
     return readFile(this.path(filename)).catch(ignoreMissing);
   }
@@ -350,8 +369,8 @@ class FolderBackup implements StoredBackup {
     return this.store.quarantine(digest);
   }
 
-  findGoneChunk(digests: readonly string[]): Promise<string | undefined> {
-    return findGoneChunk(this.store, digests);
+  async findGoneChunk(digests: readonly string[]): Promise<string | undefined> {
+    return (await findGoneChunk(this.store, digests)) ?? findDamagedSuspect(this.suspects, this, digests);
   }
 
   hasLostChunk(): Promise<boolean> {

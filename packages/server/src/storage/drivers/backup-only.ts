@@ -23,8 +23,8 @@ import type {
 } from '../core/driver.ts';
 import { withVolumeRules } from '../core/volumes.ts';
 import { queryRetries } from '../datastore/backoff.ts';
-import { keysOf } from '../datastore/data-key.ts';
 import type { Datastore } from '../datastore/datastore.ts';
+import { datastoreContext } from '../datastore/integrity/suspect-chunks.ts';
 import { BackupServerApi } from '../datastore/pbs/api.ts';
 import { ServerDatastore } from '../datastore/pbs/server-datastore.ts';
 import { BucketDatastore } from '../datastore/s3/bucket-datastore.ts';
@@ -66,7 +66,10 @@ export function createPbsDriver({ storage, properties }: StorageConfig, host: Dr
     { server, port: Number(port ?? 8007), fingerprint },
     { username, password: host.secret('password') ?? '' },
   );
-  return createBackupOnlyDriver(storage, new ServerDatastore(api, { store, namespace, ...keysOf(host) }));
+  return createBackupOnlyDriver(
+    storage,
+    new ServerDatastore(api, { store, namespace, ...datastoreContext(host) }),
+  );
 }
 
 export function createS3Driver({ storage, properties }: StorageConfig, host: DriverHost): StorageDriver {
@@ -88,7 +91,7 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
   const bootId = readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? randomUUID();
   const store = new BucketDatastore(new S3Client(target), `${endpoint}/${bucket}/${folder}`, {
     prefix: keyPrefix,
-    ...keysOf(host),
+    ...datastoreContext(host),
     queryClient: new S3Client(target, queryRetries),
     backupIndex: new BackupIndex(host.dataFolder, storage),
     indexCache: host.stateFolder === undefined ? undefined : { folder: indexCacheFolder(host.stateFolder) },
@@ -118,7 +121,10 @@ export function createSiteDriver({ storage, properties }: StorageConfig, host: D
     );
   };
   const client = new SiteClient(site, link, { keepAlive: true, timeout: idleConnectionMs });
-  return createBackupOnlyDriver(storage, new SiteDatastore(client, { storage: datastore, ...keysOf(host) }));
+  return createBackupOnlyDriver(
+    storage,
+    new SiteDatastore(client, { storage: datastore, ...datastoreContext(host) }),
+  );
 }
 
 const shortHash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 16);

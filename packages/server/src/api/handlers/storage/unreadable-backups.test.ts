@@ -8,11 +8,13 @@ import { rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { withStoredBackup } from '../../../backup/core/source.ts';
 import { assertNoInheritedDamage, knownDamage } from '../../../backup/keep/known-damage.ts';
 import { pruneBackups } from '../../../backup/keep/prune.ts';
 import { findDamagedParts } from '../../../backup/keep/verify.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import type { StorageManager } from '../../../storage/core/manager.ts';
+import { encodeBlob } from '../../../storage/datastore/blob.ts';
 import { ChunkStore } from '../../../storage/datastore/chunk-store.ts';
 import { addChunk, type Datastore } from '../../../storage/datastore/datastore.ts';
 import { FailedVerifications } from '../../../storage/datastore/failed-verifications.ts';
@@ -93,6 +95,27 @@ test.each([
   expect(await remaining()).toContain(volids[0]);
   const next = await backUp(100, 'new');
   expect(await remaining()).toEqual([next]);
+});
+
+test('keeps the last intact backup of a guest after a restore has found a chunk with the wrong content', async () => {
+  const { storage } = bed.services;
+  const [good, bad] = [await backUp(100, 'intact'), await backUp(100, 'lost')];
+  const { datastore } = await storage.driver('local');
+  const digest = sha256(Buffer.from('lost')).toString('hex');
+  // The CRC of this blob is valid.
+  await writeFile(
+    new ChunkStore(datastore?.place ?? '').path(digest),
+    await encodeBlob(Buffer.from('other')),
+  );
+  await expect(withStoredBackup(storage, bad, (backup) => backup.chunk(digest))).rejects.toThrow(/damaged/);
+  await pruneBackups(
+    storage,
+    'local',
+    { 'keep-last': 1 },
+    {},
+    testTask({ signal: new AbortController().signal }),
+  );
+  expect((await storage.list('local', { content: 'backup' })).map(({ volid }) => volid)).toEqual([good, bad]);
 });
 
 /** Presents the storage as a Proxmox Backup Server, which has no quarantine. `failed` lists its failed backups. */

@@ -5,6 +5,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { Logger } from '../../../host/log.ts';
+import { FailedVerifications } from '../../datastore/failed-verifications.ts';
 import { waitForBaseLun } from '../../hardware/san/base-lun.ts';
 import { targetOf } from '../../hardware/san/configured.ts';
 import { usesReservations, waitForRegistration } from '../../hardware/san/reservations.ts';
@@ -134,7 +135,14 @@ export class DriverCache {
     const isRegisteredWith = (wwid: string) =>
       catalog.sanRegistration.read(this.context.store, this.context.node)?.luns[wwid] !== undefined;
     const { log, logToTask = (line: AnyText) => log.warn(String(line)) } = this.context;
-    const host = { ...driverHost(this.context, config.storage), claimVolumes, isRegisteredWith, logToTask };
+    const suspects = new FailedVerifications(this.context, config);
+    const host = {
+      ...driverHost(this.context, config.storage),
+      suspects,
+      claimVolumes,
+      isRegisteredWith,
+      logToTask,
+    };
     const createFor = (fileSystem: string | undefined) =>
       fileSystem && type.createOnNetwork
         ? type.createOnNetwork(config, host, fileSystem)

@@ -18,6 +18,7 @@ import { DataKey, formatKeyFile, parseKeyFile } from '../data-key.ts';
 import { addChunk, addZeros, type Datastore, type NewBackup, type NewBackupRequest } from '../datastore.ts';
 import { FolderDatastore } from '../folder-datastore.ts';
 import { chunkSize, DynamicIndex, FixedIndex, sha256 } from '../index-file.ts';
+import type { SuspectRecords } from '../integrity/suspect-chunks.ts';
 import { decodeManifest, encodeManifest } from '../manifest.ts';
 import { verifyBackup } from '../verify.ts';
 import { BackupServerApi, BackupServerHttpError, type BackupServerLogin, serverError } from './api.ts';
@@ -52,12 +53,14 @@ interface DatastoreOptions {
   readonly key?: DataKey;
   readonly namespace?: string;
   readonly address?: string;
+  readonly suspects?: SuspectRecords;
 }
 
 function datastore({
   login,
   key,
   namespace,
+  suspects,
   address = '127.0.0.1',
   ...overrides
 }: DatastoreOptions = {}): ServerDatastore {
@@ -70,6 +73,7 @@ function datastore({
     store: 'store',
     key,
     namespace,
+    suspects,
     retries: { budgetMs: 10_000, sleep: async () => {} },
   });
 }
@@ -323,6 +327,18 @@ test('reports a missing chunk as damage, and uploads it once more for any guest 
   for (const isIncremental of [false, true, true]) expect(await next()).toMatchObject({ isIncremental });
   expect(server.uploads).toBe(1);
   expect(await verify(name)).toEqual([]);
+});
+
+test('records a chunk that a restore finds damaged', async () => {
+  const noteSuspect = vi.fn(async () => {});
+  const store = datastore({ suspects: { suspectChunks: () => undefined, noteSuspect } });
+  const backup = await store.open((await backUp(store, ['good', 'bad'])).name);
+  server.chunks.delete(digestOf('bad'));
+  await backup.index('root.tar.didx');
+  await backup.chunk(digestOf('good'));
+  await expect(backup.chunk(digestOf('bad'))).rejects.toThrow(/missing/);
+  backup.close();
+  expect(noteSuspect.mock.calls).toEqual([[digestOf('bad')]]);
 });
 
 test('uploads a missing chunk again after the damaged backup has been removed', async () => {

@@ -3,9 +3,10 @@
 import { Backoff, type RetryPolicy } from '../backoff.ts';
 import { openChunk } from '../chunk-store.ts';
 import { missingChunk } from '../damage.ts';
-import type { DataKey, DatastoreKeys } from '../data-key.ts';
+import type { DataKey } from '../data-key.ts';
 import type { StoredBackup } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
+import { type DatastoreContext, recordingDamage, type SuspectRecords } from '../integrity/suspect-chunks.ts';
 import { type ManifestEntry, manifestFile, openManifest, readBlob, requireValidIndex } from '../manifest.ts';
 import { isConnectionFailure, isMissingOnServer } from './api.ts';
 import type { ServerSession } from './session.ts';
@@ -17,6 +18,7 @@ export class ServerBackup implements StoredBackup {
    */
   private readonly indexes = new Set<string>();
   private isClosed = false;
+  readonly chunk: StoredBackup['chunk'];
 
   private constructor(
     private session: ServerSession,
@@ -25,19 +27,26 @@ export class ServerBackup implements StoredBackup {
     readonly name: string,
     readonly files: readonly ManifestEntry[],
     readonly key: DataKey | undefined,
-  ) {}
+    suspects: SuspectRecords | undefined,
+  ) {
+    this.chunk = recordingDamage(suspects, async (digest, memory) => {
+      const blob = await this.find('chunk', { digest });
+      if (!blob) throw missingChunk(digest);
+      return openChunk(blob, digest, key, memory);
+    });
+  }
 
   static async open(
     connect: () => Promise<ServerSession>,
     name: string,
-    keys: DatastoreKeys,
+    context: DatastoreContext,
     retries: RetryPolicy,
   ): Promise<ServerBackup> {
     const session = await connect();
     try {
       const blob = await session.get('download', { 'file-name': manifestFile });
-      const { manifest, key } = await openManifest(blob, keys);
-      return new ServerBackup(session, connect, retries, name, manifest.files, key);
+      const { manifest, key } = await openManifest(blob, context);
+      return new ServerBackup(session, connect, retries, name, manifest.files, key, context.suspects);
     } catch (error) {
       session.close();
       throw error;
@@ -53,12 +62,6 @@ export class ServerBackup implements StoredBackup {
     const file = exists ? await this.find('download', { 'file-name': filename }) : undefined;
     if (file) this.indexes.add(filename);
     return requireValidIndex(this.files, filename, file);
-  }
-
-  async chunk(digest: string, memory?: Buffer): Promise<Buffer> {
-    const blob = await this.find('chunk', { digest });
-    if (!blob) throw missingChunk(digest);
-    return openChunk(blob, digest, this.key, memory);
   }
 
   storedFile(filename: string): Promise<Buffer | undefined> {

@@ -4,7 +4,6 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
 import { encodeBlob } from '../blob.ts';
-import type { DatastoreKeys } from '../data-key.ts';
 import {
   addChunk,
   type Datastore,
@@ -14,6 +13,7 @@ import {
 } from '../datastore.ts';
 import { DigestSet } from '../digest-set.ts';
 import { FixedIndex } from '../index-file.ts';
+import type { DatastoreContext } from '../integrity/suspect-chunks.ts';
 import type { SnapshotType } from '../manifest.ts';
 import { parseSnapshotName, type SnapshotInfo, withFreeName } from '../snapshots.ts';
 import {
@@ -39,7 +39,7 @@ export interface DatastoreStatus {
   readonly avail: number;
 }
 
-export interface ServerDatastoreOptions extends DatastoreKeys {
+export interface ServerDatastoreOptions extends DatastoreContext {
   readonly store: string;
   readonly namespace?: string | undefined;
   readonly retries?: RetryPolicy;

@@ -1,15 +1,15 @@
 /** The options and operations of a bucket that a backup in progress uses. */
 
 import type { BackupIndex } from '../../backup-index/backup-index.ts';
-import type { DatastoreKeys } from '../data-key.ts';
 import type { NewBackup } from '../datastore.ts';
+import type { DatastoreContext } from '../integrity/suspect-chunks.ts';
 import type { OpenedManifest } from '../manifest.ts';
 import type { LockWait } from './bucket-lock.ts';
 import type { ChunkLookup } from './chunk-lookup.ts';
 import type { S3Client } from './client.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
 
-export interface BucketOptions extends DatastoreKeys {
+export interface BucketOptions extends DatastoreContext {
   /** Key prefix such as `ryokan/`, or an empty string. */
   readonly prefix: string;
   readonly immutableDays?: number | undefined;

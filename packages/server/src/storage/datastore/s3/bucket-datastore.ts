@@ -28,6 +28,7 @@ import type {
 import { zeroChunkDigests } from '../folder-datastore.ts';
 import { expiredHeartbeat, heartbeatFile } from '../heartbeat.ts';
 import { findLostData } from '../integrity/lost-data.ts';
+import { findDamagedSuspect, recordingDamage } from '../integrity/suspect-chunks.ts';
 import {
   encodeManifest,
   manifestFile,
@@ -186,13 +187,17 @@ export class BucketDatastore implements Datastore {
     const index = async (file: string) => requireValidIndex(files, file, await this.get(path(file)));
     const storedChunk = async (digest: string) =>
       (await this.get(chunkKey(digest))) ?? Promise.reject(missingChunk(digest));
+    const { suspects } = this.options;
+    const chunk = recordingDamage(suspects, async (digest, memory) =>
+      openChunk(await storedChunk(digest), digest, key, memory),
+    );
     return {
       name,
       files,
       ...(key ? { key } : {}),
       blob: (file) => readBlob({ files, key }, file, (filename) => this.get(path(filename))),
       index,
-      chunk: async (digest, memory) => openChunk(await storedChunk(digest), digest, key, memory),
+      chunk,
       storedFile: (filename) => this.get(path(filename)),
       storedChunk,
       zeros: (length) => zeroChunkDigests(length, key),
@@ -209,7 +214,7 @@ export class BucketDatastore implements Datastore {
         // Only a download proves the loss. It rejects for a chunk that is merely archived.
         for (const digest of await this.chunkLookup().findMissing(digests))
           if (await isChunkGone({ client: this.client, prefix: this.options.prefix }, digest)) return digest;
-        return undefined;
+        return findDamagedSuspect(suspects, { chunk }, digests);
       },
       hasLostChunk: () => this.lostChunkChecks(() => hasLostChunk(this, { files, index })),
       noteVerification: (state, upid) => this.updateManifest(name, verificationRecord(state, upid)),

@@ -4,6 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { chooseBase } from '../base-backup.ts';
 import { encodeBlob } from '../blob.ts';
+import { openChunk } from '../chunk-store.ts';
 import { vanishedChunk } from '../damage.ts';
 import type { NewBackup, NewBackupRequest, NewIndex } from '../datastore.ts';
 import { Heartbeat, heartbeatFile } from '../heartbeat.ts';
@@ -52,6 +53,7 @@ export class NewBucketBackup implements NewBackup {
   /** Digests of the chunks that are known to exist in the bucket. */
   private readonly known = new Set<string>();
   private readonly lookup: ChunkLookup;
+  private readonly isSuspect: (digest: string) => boolean;
 
   constructor(
     private readonly store: BucketAccess,
@@ -60,6 +62,7 @@ export class NewBucketBackup implements NewBackup {
     private readonly options: BucketOptions,
   ) {
     this.lookup = store.chunkLookup(request.signal);
+    this.isSuspect = options.suspects?.suspectChunks() ?? (() => false);
   }
 
   get name(): string {
@@ -89,8 +92,11 @@ export class NewBucketBackup implements NewBackup {
     requireValidIndex(manifest.files, filename, file);
     const digests = uniqueDigests(file);
     const missing = new Set(await this.lookup.findMissing(digests));
-    for (const digest of digests) if (!missing.has(digest)) this.known.add(digest);
-    if (missing.size === 0) return { file, uuid: uuidOf(file) };
+    for (const digest of digests)
+      if (!missing.has(digest) && (!this.isSuspect(digest) || (await this.isIntact(digest))))
+        this.known.add(digest);
+    if (digests.every((digest) => this.known.has(digest))) return { file, uuid: uuidOf(file) };
+    if (missing.size === 0) return undefined;
     for (const digest of await this.store.quarantined()) missing.delete(digest);
     this.hasFoundLoss ||= missing.size > 0;
     return undefined;
@@ -106,8 +112,10 @@ export class NewBucketBackup implements NewBackup {
     const { key } = this.options;
     return {
       key,
-      async reuse(digest) {
-        if (!known.has(digest) && (await store.hasChunk(digest))) known.add(digest);
+      reuse: async (digest) => {
+        if (known.has(digest)) return true;
+        if (await (this.isSuspect(digest) ? this.isIntact(digest) : store.hasChunk(digest)))
+          known.add(digest);
         return known.has(digest);
       },
       async insert(digest, content) {
@@ -135,6 +143,16 @@ export class NewBucketBackup implements NewBackup {
 
   close(): void {
     this.heartbeat.stop();
+  }
+
+  /** The caller has the content, so even a chunk that is merely unreadable is best uploaded again. */
+  private async isIntact(digest: string): Promise<boolean> {
+    try {
+      const blob = await this.store.get(chunkKey(digest));
+      return blob !== undefined && Boolean(await openChunk(blob, digest, this.options.key));
+    } catch {
+      return false;
+    }
   }
 
   private async assertChunksPresent(): Promise<void> {

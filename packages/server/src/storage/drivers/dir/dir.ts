@@ -44,7 +44,7 @@ import type {
   VolumeInfo,
 } from '../../core/driver.ts';
 import { withVolumeRules } from '../../core/volumes.ts';
-import type { DatastoreKeys } from '../../datastore/data-key.ts';
+import type { DatastoreContext } from '../../datastore/integrity/suspect-chunks.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { volumeSizeFor } from '../../images/luks.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
@@ -76,8 +76,7 @@ const allFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const satisfies readonly 
 export interface DirOptions {
   /** File owner for images. Defaults to the guest system user, if that user exists. */
   readonly owner?: Owner;
-  /** Encryption keys for deduplicated backups. */
-  readonly backupKeys?: DatastoreKeys;
+  readonly datastore?: DatastoreContext;
   readonly node?: NodeFolders;
   /** See `FolderDatastoreOptions`. */
   readonly assertResponds?: () => Promise<unknown>;
@@ -124,7 +123,7 @@ class DirDriver implements StorageDriver {
     this.contents = new DirList(this.layout, this.index);
     this.datastore = new DirDatastore(this.layout.folder('backup'), {
       isTarget: isOn(config.properties.deduplicate),
-      ...options.backupKeys,
+      ...options.datastore,
       assertResponds: options.assertResponds,
       assertMounted: () => this.fileSystem.assertPresent('backup'),
       immutableDays: Number(config.properties['immutable-days'] ?? 0),

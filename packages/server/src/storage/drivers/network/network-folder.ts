@@ -11,8 +11,8 @@ import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { LayeredSnapshots, QemuBlockSource } from '../../core/block-layers.ts';
 import type { DriverHost, StorageCapabilities, StorageConfig, StorageDriver } from '../../core/driver.ts';
-import { keysOf } from '../../datastore/data-key.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
+import { datastoreContext } from '../../datastore/integrity/suspect-chunks.ts';
 import { kernelHasNfs } from '../../tools/nfs/kernel-client.ts';
 import { createDirDriver } from '../dir/dir.ts';
 import type { AdoptingTask } from '../dir/dir-adopt.ts';
@@ -67,7 +67,7 @@ class NetworkFolder implements StorageDriver {
       ? { indexFolder: host.dataFolder }
       : { stateFolder: host.stateFolder, dataFolder: host.dataFolder };
     this.names = createDirDriver(folder, {
-      backupKeys: keysOf(host),
+      datastore: datastoreContext(host),
       node,
       assertResponds: () => this.status(),
     });
