@@ -346,9 +346,12 @@ test('edits and removes a storage definition without deleting its data', async (
 
 test("proposes backups for a new NFS storage only if the node's kernel can mount it", async () => {
   await page.goto(`${lab.node.url}/datacenter/storage`);
-  const types = page.waitForResponse(/plugins\/storage\/plugin/);
+  // The user is faster than the node's list of storage types.
+  const filledIn = Promise.withResolvers<void>();
+  await page.route(/plugins\/storage\/plugin/, (route) => filledIn.promise.then(() => route.continue()), {
+    times: 1,
+  });
   await page.getByRole('button', { name: 'Add storage' }).click();
-  await (await types).finished();
   await dialog().getByRole('radio', { name: /^NFS/ }).check();
   const next = () => dialog().getByRole('button', { name: 'Next' }).click();
   await next();
@@ -356,8 +359,10 @@ test("proposes backups for a new NFS storage only if the node's kernel can mount
   await dialog().locator('#storage-server').fill('127.0.0.1');
   await dialog().locator('#storage-export').fill('/share');
   await next();
+  filledIn.resolve();
   const isProposed = (name: string) => dialog().getByRole('checkbox', { name, exact: true }).isChecked();
-  expect([await isProposed('VM disks'), await isProposed('Backups')]).toEqual([true, kernelHasNfs()]);
+  await expect.poll(() => isProposed('Backups'), { timeout: 10_000 }).toBe(kernelHasNfs());
+  expect(await isProposed('VM disks')).toBe(true);
 });
 
 test("shows an application's log, sets its restart policy and updates its image", async () => {

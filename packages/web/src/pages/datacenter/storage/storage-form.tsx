@@ -133,14 +133,21 @@ type Step = (typeof steps)[number];
 function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
   const t = useT();
   const [step, setStep] = useState<Step>('storage.type');
-  const [{ type, name, draft }, bind, set] = useFields({ type: 'dir', name: '', draft: wizardDraft('dir') });
+  const [{ type, name, edited, hasChosenContent }, bind, set] = useFields({
+    type: 'dir',
+    name: '',
+    edited: wizardDraft('dir'),
+    hasChosenContent: false,
+  });
   const isTaken = useCall(storageList, {}).data?.some(({ storage }) => storage === name) ?? false;
-  const plugins = useCall(storagePluginList, {}).data;
-  const chooseType = (chosen: string) => {
-    // The default content also depends on the node's kernel.
-    const content = plugins?.find((plugin) => plugin.type === chosen)?.content.default;
-    set({ type: chosen, draft: { ...wizardDraft(chosen), ...(content && { content }) } });
-  };
+  // The default content also depends on the node's kernel.
+  const content = useCall(storagePluginList, {}).data?.find((plugin) => plugin.type === type)?.content
+    .default;
+  const draft = content && !hasChosenContent ? { ...edited, content } : edited;
+  const edit = (next: StorageDraft) =>
+    set({ edited: next, hasChosenContent: hasChosenContent || next.content !== draft.content });
+  const chooseType = (chosen: string) =>
+    set({ type: chosen, edited: wizardDraft(chosen), hasChosenContent: false });
   const shown = withoutHiddenChanges(type, newDraft(type), draft);
   const required = storageTypeInfo(type)?.required ?? [];
   const isReady: Readonly<Record<Step, boolean>> = {
@@ -204,13 +211,11 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
             options={formOptions(type, true)}
             isNew
             values={draft.values}
-            onChange={(values) => set({ draft: { ...draft, values } })}
+            onChange={(values) => edit({ ...draft, values })}
           />
         </>
       ) : null}
-      {step === 'storageWizard.use' ? (
-        <StorageUseFields type={type} draft={draft} onChange={bind('draft').onChange} />
-      ) : null}
+      {step === 'storageWizard.use' ? <StorageUseFields type={type} draft={draft} onChange={edit} /> : null}
       {step === 'storageWizard.confirm' ? <Summary type={type} name={name} draft={shown} /> : null}
     </FormDialog>
   );
