@@ -17,6 +17,7 @@ import {
   fchownSync,
   fstatSync,
   lchownSync,
+  lstatSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -130,7 +131,11 @@ export class ContainerTree {
       const pathFd = openIn(folder, name);
       if (pathFd === undefined) return undefined;
       try {
-        return fstatSync(pathFd).isFile() ? readStart(`/proc/self/fd/${pathFd}`, length) : undefined;
+        const stats = fstatSync(pathFd);
+        // V8 collects the whole heap after every 64 MB of buffers, even if they are never filled.
+        return stats.isFile()
+          ? readStart(`/proc/self/fd/${pathFd}`, Math.min(length, stats.size))
+          : undefined;
       } finally {
         closeSync(pathFd);
       }
@@ -362,15 +367,8 @@ function openIn(folder: number, name: string): number | undefined {
   }
 }
 
-function statIn(folder: number, name: string): Stats | undefined {
-  const pathFd = openIn(folder, name);
-  if (pathFd === undefined) return undefined;
-  try {
-    return fstatSync(pathFd);
-  } finally {
-    closeSync(pathFd);
-  }
-}
+const statIn = (folder: number, name: string): Stats | undefined =>
+  lstatSync(inFolder(folder, name), { throwIfNoEntry: false });
 
 function kindOf(stats: Stats | undefined): EntryKind | undefined {
   if (!stats) return undefined;
