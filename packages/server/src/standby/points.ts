@@ -9,6 +9,7 @@ import { backupsInUse } from '../backup/core/guest-state.ts';
 import { beginSnapshot } from '../backup/core/new-backup.ts';
 import { withStoredBackup } from '../backup/core/source.ts';
 import { receivedKey } from '../backup/keep/failback-key.ts';
+import { needsDamagedChunk } from '../backup/keep/known-damage.ts';
 import { isLost } from '../backup/restore/replaced-guest.ts';
 import { backupStrategies } from '../backup/strategies.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -189,7 +190,11 @@ export async function prunePoints(
   task: TaskContext,
 ): Promise<void> {
   const inUse = backupsInUse(services.store).inUse;
-  for (const { volid } of surplusPoints(guest, job.retention())) {
+  const [surplus, [newest]] = [surplusPoints(guest, job.retention()), guest.points];
+  // Until the next point stores the chunk again, an older one may be the last that can be restored.
+  if (!newest || surplus.length === 0 || (await needsDamagedChunk(services, newest.volid, task.signal)))
+    return;
+  for (const { volid } of surplus) {
     if (inUse.includes(volid) || !(await removePoint(services, volid, task))) continue;
     await updateRecord(services.store, job, guest.key, ({ points }) => ({
       points: points.filter((point) => point.volid !== volid),

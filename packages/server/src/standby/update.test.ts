@@ -1,11 +1,14 @@
 /** @module-tag safety */
-import { utimes } from 'node:fs/promises';
+import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { loadCertificate } from '../cluster/pki/node-certificate.ts';
 import { assertNotStandby } from '../guests/core/config/standby-mark.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';
 import { clusterFirewall, guestFirewall } from '../network/firewall/documents.ts';
+import { stamp } from '../storage/datastore/chunk-stamp.ts';
+import { ChunkStore } from '../storage/datastore/chunk-store.ts';
+import { chunkSize, sha256 } from '../storage/datastore/index-file.ts';
 import { TestBackupServer } from '../storage/datastore/pbs/testing/server-testbed.ts';
 import { StandbyBed } from './testing/standby-testbed.ts';
 
@@ -42,6 +45,24 @@ describe('an update', { timeout }, () => {
     expect(await site.letters()).toBe('axcd');
     expect(site.services.store.get(guestFirewall(100))?.text ?? '').toBe('');
     expect(await site.services.storage.list('local', { content: 'images' })).toHaveLength(1);
+  });
+
+  test('keeps the older points while the newest one needs a corrupt chunk', async () => {
+    await follow('axc');
+    await site.set({ retention: 'keep-last=3' });
+    await site.backUp('abc');
+    await site.update();
+    const digest = sha256(Buffer.alloc(chunkSize, 'x')).toString('hex');
+    const path = new ChunkStore((await site.datastore('points')).place).path(digest);
+    await writeFile(path, 'decayed');
+    await stamp(path, 'decayed'.length);
+    await site.set({ retention: 'keep-last=1' });
+    await site.backUp('axc');
+    await expect(site.update()).rejects.toThrow(/damaged/);
+    expect(site.guests[0]?.points).toHaveLength(3);
+    await site.backUp('axd');
+    await site.update();
+    expect([await site.letters(), site.guests[0]?.points.length]).toEqual(['axd', 1]);
   });
 
   test('keeps the points of encrypted backups encrypted on a storage without a key', async () => {

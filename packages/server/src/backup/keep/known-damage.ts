@@ -69,19 +69,29 @@ async function examineFailures(
   return true;
 }
 
+/** Returns true if a backup needs a chunk that was found damaged and still is. Reads nothing on a storage without damage. */
+export async function needsDamagedChunk(
+  services: Services,
+  volid: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const isSuspect = recordsOf(services, parseVolumeId(volid).storage).suspectChunks();
+  return (
+    isSuspect !== undefined && withStoredBackup(services.storage, volid, suspectChunkCheck(isSuspect, signal))
+  );
+}
+
 /** Throws if a new backup needs a damaged chunk. The verification that confirms it lists the backup as damaged. */
 export async function assertNoInheritedDamage(
   services: Services,
   volid: string,
   task: TaskContext,
 ): Promise<void> {
-  const isSuspect = recordsOf(services, parseVolumeId(volid).storage).suspectChunks();
-  if (!isSuspect) return;
-  if (!(await withStoredBackup(services.storage, volid, suspectChunkCheck(isSuspect, task.signal)))) return;
+  if (!(await needsDamagedChunk(services, volid, task.signal))) return;
   task.log(msg`[backup.verifiesAfterDamage] verifying the new backup, because an earlier one was damaged`);
   if ((await findDamagedParts(services, volid, task)).length > 0)
     throw new RyokanError(
       'failed',
-      msg`[backup.inheritedDamage] the new backup '${volid}' is damaged too. Verify it on the server, which sets corrupt chunks aside, then back the guest up again`,
+      msg`[backup.inheritedDamage] the new backup '${volid}' is damaged too. If it is on a backup server, verify it there, which sets corrupt chunks aside. Then back the guest up again`,
     );
 }

@@ -41,7 +41,7 @@ export async function sendBackups(
       msg`[backup.copyThere] '${from}' is not a directory of this node. Copy its backups on node '${node}'`,
     );
   const host = await workingAddress(services.store, services.settings.node, node);
-  const served = await serveFolder(datastore.place, host);
+  const served = await serveFolder(datastore.place, host, datastore.context.suspects);
   try {
     const params = { from, ...served.address, ...(vmids ? { vmids: [...vmids].join(',') } : {}) };
     const client = clusterClient(services, { signal: task.signal, pollMs: 250 });

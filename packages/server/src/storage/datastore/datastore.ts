@@ -196,7 +196,7 @@ export interface StoredBackup extends ChunkLocation {
   condemn?(digest: string): Promise<void>;
   /** Returns true if the backup needs a chunk that was condemned for any backup and has not been stored again. */
   hasLostChunk?(): Promise<boolean>;
-  /** Returns one of the chunks that is missing or known to be damaged, without reading the others. Not implemented by a server. */
+  /** Returns one of the chunks that is missing or known to be damaged, without reading the others. On a server, only checks the latter. */
   findGoneChunk?(digests: readonly string[]): Promise<string | undefined>;
   /** Records the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;

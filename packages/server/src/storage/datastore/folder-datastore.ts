@@ -34,9 +34,9 @@ import {
 import { findGoneChunk, folderContents } from './integrity/folder-contents.ts';
 import { findLostData } from './integrity/lost-data.ts';
 import {
+  DamageRecorder,
   type DatastoreContext,
   findDamagedSuspect,
-  recordingDamage,
   type SuspectRecords,
 } from './integrity/suspect-chunks.ts';
 import {
@@ -81,7 +81,7 @@ export interface FolderDatastoreOptions extends DatastoreContext {
 
 export class FolderDatastore implements Datastore {
   readonly isTarget: boolean;
-  private readonly context: DatastoreContext;
+  readonly context: DatastoreContext;
   private readonly immutableDays: number | undefined;
   private readonly assertResponds: FolderDatastoreOptions['assertResponds'];
   private readonly assertMounted: FolderDatastoreOptions['assertMounted'];
@@ -325,7 +325,7 @@ export class NewFolderBackup implements NewBackup {
 }
 
 class FolderBackup implements StoredBackup {
-  readonly chunk: StoredBackup['chunk'];
+  private readonly damage: DamageRecorder;
 
   constructor(
     private readonly store: ChunkStore,
@@ -333,7 +333,7 @@ class FolderBackup implements StoredBackup {
     readonly files: readonly ManifestEntry[],
     private readonly suspects: SuspectRecords | undefined,
   ) {
-    this.chunk = recordingDamage(suspects, (digest, memory) => store.read(digest, memory));
+    this.damage = new DamageRecorder(suspects);
   }
 
   get key(): DataKey | undefined {
@@ -353,12 +353,16 @@ class FolderBackup implements StoredBackup {
     return requireValidIndex(this.files, filename, file);
   }
 
+  chunk(digest: string, memory?: Buffer): Promise<Buffer> {
+    return this.damage.decoded(digest, this.store.read(digest, memory));
+  }
+
   storedFile(filename: string): Promise<Buffer | undefined> {
     return readFile(this.path(filename)).catch(ignoreMissing);
   }
 
   storedChunk(digest: string): Promise<Buffer> {
-    return this.store.blob(digest);
+    return this.damage.stored(digest, this.store.blob(digest));
   }
 
   zeros(length: number): readonly string[] {

@@ -12,6 +12,7 @@ import { guarded } from '../../host/unexpected-errors.ts';
 import { listenForNode, openStream, type StreamAddress } from '../copy/streams/node-stream.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
+import { DamageRecorder, type SuspectRecords } from './integrity/suspect-chunks.ts';
 import type { ObjectStore } from './s3/client.ts';
 import type { StoredObject } from './s3/responses.ts';
 import { parseSnapshotName, snapshotFolders } from './snapshots.ts';
@@ -25,11 +26,16 @@ export interface ServedFolder {
 }
 
 /** Starts serving the datastore at `root`. `host` is the cluster address of this node. */
-export async function serveFolder(root: string, host: string): Promise<ServedFolder> {
+export async function serveFolder(
+  root: string,
+  host: string,
+  suspects?: SuspectRecords,
+): Promise<ServedFolder> {
+  const damage = new DamageRecorder(suspects);
   const { server, address } = await listenForNode(host);
   const http = createServer(
     guarded('a request for backups', (incoming: IncomingMessage, response: ServerResponse) => {
-      respond(root, incoming.url ?? '/', response).catch((error: unknown) =>
+      respond(root, damage, incoming.url ?? '/', response).catch((error: unknown) =>
         response.destroy(error as Error),
       );
     }),
@@ -53,20 +59,25 @@ export async function serveFolder(root: string, host: string): Promise<ServedFol
   };
 }
 
-async function respond(root: string, url: string, response: ServerResponse): Promise<void> {
+async function respond(
+  root: string,
+  damage: DamageRecorder,
+  url: string,
+  response: ServerResponse,
+): Promise<void> {
   const { pathname, searchParams } = new URL(url, 'http://node');
   const prefix = searchParams.get('prefix');
   const data =
     prefix === null
-      ? await readObject(root, decodeURIComponent(pathname.slice(1)))
+      ? await readObject(root, damage, decodeURIComponent(pathname.slice(1)))
       : Buffer.from(JSON.stringify(await listObjects(root, prefix)));
   response.writeHead(data ? 200 : 404, { 'Content-Length': data?.length ?? 0 }).end(data);
 }
 
 /** Reads a chunk or a backup file. Returns undefined for any other path in the directory. */
-async function readObject(root: string, key: string): Promise<Buffer | undefined> {
+async function readObject(root: string, damage: DamageRecorder, key: string): Promise<Buffer | undefined> {
   const digest = /^\.chunks\/[0-9a-f]{4}\/([0-9a-f]{64})$/.exec(key)?.[1];
-  if (digest) return new ChunkStore(root).blob(digest);
+  if (digest) return damage.stored(digest, new ChunkStore(root).blob(digest));
   const [, backup = '', file] = /^(.+)\/(\.?[A-Za-z0-9][A-Za-z0-9._-]*)$/.exec(key) ?? [];
   if (!parseSnapshotName(backup)) return undefined;
   return readFile(`${root}/${backup}/${file}`).catch(ignoreMissing);

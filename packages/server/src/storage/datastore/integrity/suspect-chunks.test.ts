@@ -8,13 +8,15 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { stamp } from '../chunk-stamp.ts';
 import { ChunkStore } from '../chunk-store.ts';
+import { corruptChunk } from '../damage.ts';
 import { DataKey } from '../data-key.ts';
 import { digestOf } from '../datastore.ts';
 import { FailedVerifications } from '../failed-verifications.ts';
 import { FolderDatastore } from '../folder-datastore.ts';
+import { NodeFolder, serveFolder } from '../node-folder.ts';
 import { chunkKey } from '../s3/layout.ts';
 import { archiveFile, backUp, MemoryObjects, restore, siteOn } from '../s3/testing/bucket-testbed.ts';
-import type { DatastoreContext } from './suspect-chunks.ts';
+import { DamageRecorder, type DatastoreContext } from './suspect-chunks.ts';
 
 const key = DataKey.create();
 const digest = (await digestOf(Buffer.from('shared'), key)).toString('hex');
@@ -107,4 +109,30 @@ test('a restore reports the damage even if it cannot be recorded', async () => {
   const name = await backUp(store, ['shared']);
   await write(flipBit(await read()));
   await expect(restore(store, name)).rejects.toThrow(/damaged/);
+});
+
+test.each(['site', 'node'])('records a corrupt chunk that it serves to another %s', async (reader) => {
+  const suspects = newRecords();
+  const { store, read, write } = await inFolder({ key, suspects });
+  const backup = await store.open(await backUp(store, ['shared']));
+  const served = await serveFolder(store.place, '127.0.0.1', suspects);
+  const folder = new NodeFolder(served.address, new AbortController().signal);
+  onTestFinished(() => {
+    folder.close();
+    served.close();
+  });
+  const serve = () => (reader === 'site' ? backup.storedChunk?.(digest) : folder.get(chunkKey(digest)));
+  await serve();
+  expect(suspects.suspectChunks()).toBeUndefined();
+  await write(Buffer.concat([await read(), Buffer.from('x')]));
+  await serve();
+  expect(await backup.findGoneChunk?.([digest])).toBe(digest);
+});
+
+test('records a second chunk after any number of attempts to read the first', async () => {
+  const suspects = newRecords();
+  const damage = new DamageRecorder(suspects);
+  for (const name of [...Array(100).fill('aaaaaaaa'), 'bbbbbbbb'])
+    await expect(damage.decoded(name, Promise.reject(corruptChunk(name)))).rejects.toThrow(/damaged/);
+  expect(suspects.suspectChunks()?.('bbbbbbbb')).toBe(true);
 });

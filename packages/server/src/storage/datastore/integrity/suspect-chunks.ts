@@ -2,6 +2,7 @@
  * Keeps backups and retention from relying on a chunk that any read has found damaged. Only a verification
  * quarantines it, because a restore must not move data away. Until then, the chunk is read before each use.
  */
+import { isIntactBlob } from '../blob.ts';
 import { DamageError, unlessDamaged } from '../damage.ts';
 import { type DatastoreKeys, keysOf } from '../data-key.ts';
 import type { StoredBackup } from '../datastore.ts';
@@ -22,22 +23,38 @@ export const datastoreContext = (
   host: Parameters<typeof keysOf>[0] & Pick<DatastoreContext, 'suspects'>,
 ): DatastoreContext => ({ ...keysOf(host), suspects: host.suspects });
 
-/** Each record is a write to the config store. A restore stops earlier, and a verification has records of its own. */
-const maxRecordsPerBackup = 16;
+/** Limits the writes to the config store for one reader. A restore stops earlier. */
+const maxRecordedChunks = 16;
 
-/** Implements `StoredBackup.chunk` with `read`, and records the damaged chunks. */
-export function recordingDamage(
-  records: SuspectRecords | undefined,
-  read: StoredBackup['chunk'],
-): StoredBackup['chunk'] {
-  let count = 0;
-  return (digest, memory) =>
-    read(digest, memory).catch(async (error: unknown) => {
-      // The caller needs the original error, even if the cluster has no quorum.
-      if (error instanceof DamageError && count++ < maxRecordsPerBackup)
-        await records?.noteSuspect(digest).catch(() => {});
+/** Records the damaged chunks that one reader finds. */
+export class DamageRecorder {
+  private readonly found = new Set<string>();
+
+  constructor(private readonly records: SuspectRecords | undefined) {}
+
+  /** Awaits a read that verifies the chunk. */
+  async decoded(digest: string, read: Promise<Buffer>): Promise<Buffer> {
+    try {
+      return await read;
+    } catch (error) {
+      if (error instanceof DamageError) await this.note(digest);
       throw error;
-    });
+    }
+  }
+
+  /** Awaits the read of a chunk for another node or site, which cannot record damage here. Checks only the CRC. */
+  async stored(digest: string, read: Promise<Buffer>): Promise<Buffer> {
+    const blob = await this.decoded(digest, read);
+    if (this.records && !(await isIntactBlob(blob))) await this.note(digest);
+    return blob;
+  }
+
+  private async note(digest: string): Promise<void> {
+    if (this.found.size >= maxRecordedChunks) return;
+    this.found.add(digest);
+    // The caller needs the original error, even if the cluster has no quorum.
+    await this.records?.noteSuspect(digest).catch(() => {});
+  }
 }
 
 /** Reads the suspect chunks among `digests`, and returns one that is still damaged. */

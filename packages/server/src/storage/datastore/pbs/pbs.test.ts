@@ -329,9 +329,9 @@ test('reports a missing chunk as damage, and uploads it once more for any guest 
   expect(await verify(name)).toEqual([]);
 });
 
-test('records a chunk that a restore finds damaged', async () => {
+test('records a chunk that a restore finds damaged, and checks it before a removal', async () => {
   const noteSuspect = vi.fn(async () => {});
-  const store = datastore({ suspects: { suspectChunks: () => undefined, noteSuspect } });
+  const store = datastore({ suspects: { suspectChunks: () => () => true, noteSuspect } });
   const backup = await store.open((await backUp(store, ['good', 'bad'])).name);
   server.chunks.delete(digestOf('bad'));
   await backup.index('root.tar.didx');
@@ -339,6 +339,9 @@ test('records a chunk that a restore finds damaged', async () => {
   await expect(backup.chunk(digestOf('bad'))).rejects.toThrow(/missing/);
   backup.close();
   expect(noteSuspect.mock.calls).toEqual([[digestOf('bad')]]);
+  const again = await store.open(backup.name);
+  expect(await again.findGoneChunk?.(['good', 'bad'].map(digestOf))).toBe(digestOf('bad'));
+  again.close();
 });
 
 test('uploads a missing chunk again after the damaged backup has been removed', async () => {

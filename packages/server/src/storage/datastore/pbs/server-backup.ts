@@ -6,7 +6,12 @@ import { missingChunk } from '../damage.ts';
 import type { DataKey } from '../data-key.ts';
 import type { StoredBackup } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
-import { type DatastoreContext, recordingDamage, type SuspectRecords } from '../integrity/suspect-chunks.ts';
+import {
+  DamageRecorder,
+  type DatastoreContext,
+  findDamagedSuspect,
+  type SuspectRecords,
+} from '../integrity/suspect-chunks.ts';
 import { type ManifestEntry, manifestFile, openManifest, readBlob, requireValidIndex } from '../manifest.ts';
 import { isConnectionFailure, isMissingOnServer } from './api.ts';
 import type { ServerSession } from './session.ts';
@@ -18,7 +23,7 @@ export class ServerBackup implements StoredBackup {
    */
   private readonly indexes = new Set<string>();
   private isClosed = false;
-  readonly chunk: StoredBackup['chunk'];
+  private readonly damage: DamageRecorder;
 
   private constructor(
     private session: ServerSession,
@@ -27,13 +32,9 @@ export class ServerBackup implements StoredBackup {
     readonly name: string,
     readonly files: readonly ManifestEntry[],
     readonly key: DataKey | undefined,
-    suspects: SuspectRecords | undefined,
+    private readonly suspects: SuspectRecords | undefined,
   ) {
-    this.chunk = recordingDamage(suspects, async (digest, memory) => {
-      const blob = await this.find('chunk', { digest });
-      if (!blob) throw missingChunk(digest);
-      return openChunk(blob, digest, key, memory);
-    });
+    this.damage = new DamageRecorder(suspects);
   }
 
   static async open(
@@ -64,15 +65,25 @@ export class ServerBackup implements StoredBackup {
     return requireValidIndex(this.files, filename, file);
   }
 
+  chunk(digest: string, memory?: Buffer): Promise<Buffer> {
+    return this.damage.decoded(
+      digest,
+      this.download(digest).then((blob) => openChunk(blob, digest, this.key, memory)),
+    );
+  }
+
   storedFile(filename: string): Promise<Buffer | undefined> {
     return this.find('download', { 'file-name': filename });
   }
 
-  /** The caller may have read the index in an earlier session, so this downloads all of them first. */
   async storedChunk(digest: string): Promise<Buffer> {
-    for (const { filename } of this.files)
-      if (!filename.endsWith('.blob') && !this.indexes.has(filename)) await this.index(filename);
-    return (await this.find('chunk', { digest })) ?? Promise.reject(missingChunk(digest));
+    await this.downloadIndexes();
+    return this.damage.stored(digest, this.download(digest));
+  }
+
+  findGoneChunk(digests: readonly string[]): Promise<string | undefined> {
+    const chunk = (digest: string) => this.downloadIndexes().then(() => this.chunk(digest));
+    return findDamagedSuspect(this.suspects, { chunk }, digests);
   }
 
   zeros(length: number): readonly string[] {
@@ -82,6 +93,16 @@ export class ServerBackup implements StoredBackup {
   close(): void {
     this.isClosed = true;
     this.session.close();
+  }
+
+  /** For a caller that may have read the index in an earlier session. */
+  private async downloadIndexes(): Promise<void> {
+    for (const { filename } of this.files)
+      if (!filename.endsWith('.blob') && !this.indexes.has(filename)) await this.index(filename);
+  }
+
+  private async download(digest: string): Promise<Buffer> {
+    return (await this.find('chunk', { digest })) ?? Promise.reject(missingChunk(digest));
   }
 
   /** Like `get`, but returns undefined if the server has lost the file. */

@@ -28,7 +28,7 @@ import type {
 import { zeroChunkDigests } from '../folder-datastore.ts';
 import { expiredHeartbeat, heartbeatFile } from '../heartbeat.ts';
 import { findLostData } from '../integrity/lost-data.ts';
-import { findDamagedSuspect, recordingDamage } from '../integrity/suspect-chunks.ts';
+import { DamageRecorder, findDamagedSuspect } from '../integrity/suspect-chunks.ts';
 import {
   encodeManifest,
   manifestFile,
@@ -185,12 +185,15 @@ export class BucketDatastore implements Datastore {
     const { files } = manifest;
     const path = (file: string) => `${name}/${file}`;
     const index = async (file: string) => requireValidIndex(files, file, await this.get(path(file)));
-    const storedChunk = async (digest: string) =>
+    const download = async (digest: string) =>
       (await this.get(chunkKey(digest))) ?? Promise.reject(missingChunk(digest));
     const { suspects } = this.options;
-    const chunk = recordingDamage(suspects, async (digest, memory) =>
-      openChunk(await storedChunk(digest), digest, key, memory),
-    );
+    const damage = new DamageRecorder(suspects);
+    const chunk = (digest: string, memory?: Buffer) =>
+      damage.decoded(
+        digest,
+        download(digest).then((blob) => openChunk(blob, digest, key, memory)),
+      );
     return {
       name,
       files,
@@ -199,7 +202,7 @@ export class BucketDatastore implements Datastore {
       index,
       chunk,
       storedFile: (filename) => this.get(path(filename)),
-      storedChunk,
+      storedChunk: (digest) => damage.stored(digest, download(digest)),
       zeros: (length) => zeroChunkDigests(length, key),
       condemn: async (digest) => {
         const blob = await this.get(chunkKey(digest));
