@@ -89,7 +89,7 @@ describe.each([
     expect(await previous()).toBeDefined();
   });
 
-  test('the chunk is reused if the fault has passed', async () => {
+  test('the chunk is reused if the fault was transient', async () => {
     const { store, read, write, intact, findGone, previous } = await failRestore();
     await write(intact);
     expect(await findGone()).toBeUndefined();

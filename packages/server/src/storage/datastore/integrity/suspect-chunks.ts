@@ -1,6 +1,6 @@
 /**
  * Keeps backups and retention from relying on a chunk that any read has found damaged. Only a verification
- * quarantines it, because a restore must not move data away. Until then, the chunk is read before each use.
+ * quarantines it, because a restore must not move data away. The chunk is read again before each later use.
  */
 import { isIntactBlob } from '../blob.ts';
 import { DamageError, unlessDamaged } from '../damage.ts';
