@@ -191,15 +191,36 @@ export async function prunePoints(
 ): Promise<void> {
   const inUse = backupsInUse(services.store).inUse;
   const [surplus, [newest]] = [surplusPoints(guest, job.retention()), guest.points];
-  // Until the next point stores the chunk again, an older one may be the last that can be restored.
-  if (!newest || surplus.length === 0 || (await needsDamagedChunk(services, newest.volid, task.signal)))
-    return;
+  if (!newest || surplus.length === 0 || !(await canReplaceOlderPoints(services, newest.volid, task))) return;
   for (const { volid } of surplus) {
     if (inUse.includes(volid) || !(await removePoint(services, volid, task))) continue;
     await updateRecord(services.store, job, guest.key, ({ points }) => ({
       points: points.filter((point) => point.volid !== volid),
     }));
   }
+}
+
+/**
+ * Until a later point stores a corrupt chunk again, an older point may be the last that can be restored. A failed check
+ * only warns, so that it does not hide the error of the update.
+ */
+async function canReplaceOlderPoints(
+  services: GuestServices,
+  volid: string,
+  task: TaskContext,
+): Promise<boolean> {
+  try {
+    if (!(await needsDamagedChunk(services, volid, task.signal))) return true;
+    task.warn(
+      msg`[standby.newestDamaged] the older recovery points are kept, because '${volid}' is damaged. The next backup of the guest replaces it`,
+    );
+  } catch (error) {
+    task.signal.throwIfAborted();
+    task.warn(
+      msg`[standby.newestUnchecked] the older recovery points are kept, because '${volid}' could not be checked: ${textOf(error)}`,
+    );
+  }
+  return false;
 }
 
 /** Returns false if the backup still exists. */

@@ -59,6 +59,11 @@ describe('an update', { timeout }, () => {
     await site.set({ retention: 'keep-last=1' });
     await site.backUp('axc');
     await expect(site.update()).rejects.toThrow(/damaged/);
+    expect(site.log).toMatch(/WARN: the older recovery points are kept, because .* is damaged/);
+    const read = vi.spyOn(ChunkStore.prototype, 'read').mockRejectedValue(new Error('the disk is offline'));
+    await expect(site.update()).rejects.toThrow();
+    read.mockRestore();
+    expect(site.log).toMatch(/WARN: the older recovery points are kept, .* checked: .*the disk is offline/);
     expect(site.guests[0]?.points).toHaveLength(3);
     await site.backUp('axd');
     await site.update();
