@@ -5,7 +5,7 @@
  * operation on this kernel. The kernel has device mapper and the NFS, CIFS and iSCSI clients and servers. It
  * has no ZFS and only one CPU.
  */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -110,6 +110,10 @@ async function copyWithXenNames(program: string, copy: string): Promise<string> 
   return copy;
 }
 
+/** Returns the CPU on which this process last ran. The scheduler prefers an idle one. */
+const currentCpu = (): string =>
+  readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ')[36] ?? '0';
+
 /**
  * Runs the kernel and returns its output. `prepare` returns the kernel arguments that select the root file
  * system and init.
@@ -157,7 +161,9 @@ async function runKernel(
       '--fork',
       '--wait',
     ];
-    await run('setpriv', [...supervisors, program, ...args], options).catch((error: unknown) => {
+    // The kernel and its processes take turns at every system call, which is much faster on one CPU.
+    const pinned = ['taskset', '--cpu-list', currentCpu(), program];
+    await run('setpriv', [...supervisors, ...pinned, ...args], options).catch((error: unknown) => {
       // Some kernels abort after powering off.
       if (!lines.some((line) => line.startsWith(exitCodeMarker))) throw error;
     });
