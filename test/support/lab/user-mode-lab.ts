@@ -5,9 +5,11 @@
  * operation on this kernel. The kernel has device mapper and the NFS, CIFS and iSCSI clients and servers. It
  * has no ZFS and only one CPU.
  */
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
+import { cpus } from 'node:os';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
 import { projectRoot } from '../node/node.ts';
@@ -110,9 +112,17 @@ async function copyWithXenNames(program: string, copy: string): Promise<string> 
   return copy;
 }
 
-/** Returns the CPU on which this process last ran. The scheduler prefers an idle one. */
-const currentCpu = (): string =>
-  readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ')[36] ?? '0';
+/** Returns the least busy CPU that this process may use, so that two labs do not share one. */
+async function idlestCpu(): Promise<number> {
+  const [, mask = '1'] = /^Cpus_allowed:\s*(\S+)/m.exec(await readFile('/proc/self/status', 'utf8')) ?? [];
+  const allowed = BigInt(`0x${mask.replaceAll(',', '')}`);
+  const before = cpus();
+  await sleep(300);
+  const idleMs = cpus().map(({ times }, cpu) =>
+    (allowed >> BigInt(cpu)) & 1n ? times.idle - (before[cpu]?.times.idle ?? 0) : -1,
+  );
+  return idleMs.indexOf(Math.max(...idleMs));
+}
 
 /**
  * Runs the kernel and returns its output. `prepare` returns the kernel arguments that select the root file
@@ -162,7 +172,7 @@ async function runKernel(
       '--wait',
     ];
     // The kernel and its processes take turns at every system call, which is much faster on one CPU.
-    const pinned = ['taskset', '--cpu-list', currentCpu(), program];
+    const pinned = ['taskset', '--cpu-list', String(await idlestCpu()), program];
     await run('setpriv', [...supervisors, ...pinned, ...args], options).catch((error: unknown) => {
       // Some kernels abort after powering off.
       if (!lines.some((line) => line.startsWith(exitCodeMarker))) throw error;
