@@ -69,9 +69,7 @@ export async function copySparse(
     if (keepsReserve && isFilling) full.abort();
   });
   try {
-    await run('cp', ['--reflink=auto', '--sparse=always', '--', source, target], {
-      signal: signal ? AbortSignal.any([signal, full.signal]) : full.signal,
-    });
+    await copyData(source, target, signal ? AbortSignal.any([signal, full.signal]) : full.signal);
   } catch (cause) {
     signal?.throwIfAborted();
     if (!full.signal.aborted && !/No space left|quota exceeded/.test(messageOf(cause))) throw cause;
@@ -82,5 +80,15 @@ export async function copySparse(
     );
   } finally {
     await watch.stop();
+  }
+}
+
+async function copyData(source: string, target: string, signal: AbortSignal): Promise<void> {
+  try {
+    await run('cp', ['--reflink=auto', '--sparse=always', '--', source, target], { signal });
+  } catch (error) {
+    // The kernel's SMB client can fail to find the holes of a file that has several. dd finds them by reading.
+    if (!messageOf(error).includes('cannot lseek')) throw error;
+    await run('dd', [`if=${source}`, `of=${target}`, 'bs=64K', 'conv=sparse', 'status=none'], { signal });
   }
 }
