@@ -136,8 +136,10 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
       // The kernel detects a dead server after two echo intervals, and the default interval is one minute.
       // `nobrl` is needed because QEMU writes to byte ranges that it has locked, which an SMB server rejects.
       // This is safe, since a guest never runs on two nodes.
+      // While the kernel defers the close of a file, opening another hard link to that file fails with EINVAL.
       return [
         ...ownership,
+        'closetimeo=0',
         'echo_interval=10',
         'nobrl',
         'nosuid',
