@@ -104,6 +104,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     server('storage/drivers/lvm/ storage/drivers/block-base.ts storage/tools/lvm.ts'),
   ],
   [labs('storage-network'), server('storage/drivers/network/ storage/drivers/iscsi.ts')],
+  [labs('storage-network'), [...server('storage/images/sparse-copy.ts'), ...inside('smb-links')]],
   [labs('installer/interactive installer/layouts installer/serial'), installer],
   [labs('installer/release'), [...installer, 'packaging/', 'scripts/package/', 'scripts/release/']],
 ];
