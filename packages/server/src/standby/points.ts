@@ -212,7 +212,7 @@ async function canReplaceOlderPoints(
   try {
     if (!(await needsDamagedChunk(services, volid, task.signal))) return true;
     task.warn(
-      msg`[standby.newestDamaged] the older recovery points are kept, because '${volid}' is damaged. The next backup of the guest replaces it`,
+      msg`[standby.newestDamaged] the older recovery points are kept, because '${volid}' is damaged. They are pruned once an intact point has arrived`,
     );
   } catch (error) {
     task.signal.throwIfAborted();
