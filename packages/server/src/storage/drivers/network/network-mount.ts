@@ -136,7 +136,7 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
       // The kernel detects a dead server after two echo intervals, and the default interval is one minute.
       // `nobrl` is needed because QEMU writes to byte ranges that it has locked, which an SMB server rejects.
       // This is safe, since a guest never runs on two nodes.
-      // While the kernel defers the close of a file, opening another hard link to that file fails with EINVAL.
+      // Without `closetimeo=0`, the kernel defers each close, and another hard link cannot be opened meanwhile.
       return [
         ...ownership,
         'closetimeo=0',
